@@ -31,7 +31,7 @@ def from_the_manual(host: Host, words: str) -> str:
 
 
 def install(host: Host) -> str:
-    return from_the_manual(host, "rpm -U raftd")
+    return from_the_manual(host, "rpm -U --nosignature raftd")
 
 
 def prepare_rpm(host: Host) -> None:
@@ -39,6 +39,7 @@ def prepare_rpm(host: Host) -> None:
     (host.root / "root/base.spec").write_text(BASE)
     host.shell("HOME=/root rpmbuild -bb --define '_rpmdir /root' /root/base.spec")
     rpm(host, "rpm -U noarch/base-*")
+    host.shell("echo '%_pkgverify_level all' >>/etc/rpm/macros")  # from now on, rpm demands signatures
 
 
 def build_later_version(host: Host) -> str:
@@ -96,7 +97,7 @@ def rpm_upgrade(hosts: Hosts) -> str:
         host.run("systemctl", "enable", "--now", "raftd-lock@kept")
     with Load(hosts[:1]) as load:
         for host in hosts:
-            said = change_version(host, lambda: rpm(host, f"rpm -U {later}"))
+            said = change_version(host, lambda: rpm(host, f"rpm -U --nosignature {later}"))
         installations.expect_needrestart_to_spare(hosts[0], "raftd", "raftd-lock@kept")
         pid = hosts[1].show("MainPID")
         hosts[1].shell(re.findall(r"^  (raftctl maintain .*)", said, re.M)[0])
@@ -126,7 +127,7 @@ def rpm_removal(hosts: Hosts) -> str:
     expect(host.shell(KEPT) == before and (host.root / "var/lib/raftd/log/data.mdb").exists(), "keys and data stay")
 
     host.run("rm", "-r", ZONE, f"/{gate_files.ATTACHED}/{gate_files.UNIT}.d")
-    said = rpm(host, "rpm -U --excludedocs raftd-*.rpm")
+    said = rpm(host, "rpm -U --nosignature --excludedocs raftd-*.rpm")
     expect("are kept" in said and host.shell(KEPT) == before, said)
     expect((host.root / "usr/share/licenses/raftd/libraries/glibc.copyright").exists(), "the licences are no docs")
     package_tests.expect_only_raftd_enabled(host)
@@ -138,7 +139,8 @@ def rpm_removal(hosts: Hosts) -> str:
 
 def rpm_on_an_old_kernel(hosts: Hosts) -> str:
     host = hosts[0]
-    said = host.shell(f"setarch --uname-2.6 rpm -U --replacepkgs {installations.force_debian(host)} /root/raftd-*.rpm")
+    said = host.shell("setarch --uname-2.6 rpm -U --nosignature --replacepkgs "
+                      f"{installations.force_debian(host)} /root/raftd-*.rpm")
     expect("runs Linux 2.6" in said and "5.8 or later" in said, said)
     return "it warns"
 
