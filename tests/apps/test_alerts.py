@@ -5,15 +5,16 @@ import signal
 import subprocess
 
 import pytest
+import shipped
 from certs import Certs
 from exec_jobs import Exec
-from harness import CALM, ROOT, wait_until
+from harness import CALM, wait_until
 from problems import await_problem
 from proxy import behind_proxies
 from small_disk import disk_state, put_data_on
 from viewing import SERVICE, STARTS, STUCK, noted
 
-RULES = ROOT / "conf/prometheus/raftd.rules.yml"
+RULES = shipped.doc("prometheus/raftd.rules.yml")
 SAMPLE = re.compile(r"^([a-z0-9_]+)(?:\{(.*)\})? (\S+)$", re.M)
 MINUTES = 20  # how long each state lasts: longer than any range of the rules, and any `for` but one
 

@@ -6,13 +6,14 @@ import socket
 import subprocess
 
 import pytest
+import shipped
 from exec_jobs import Exec
-from harness import RAFTCTL, ROOT, wait_until
+from harness import RAFTCTL, wait_until
 from lock_jobs import holding
 
 HOST = socket.gethostname()
-RESERVE, DRBD = ROOT / "conf/barriers/reserve", ROOT / "conf/barriers/drbd"
-POWER = ROOT / "conf/examples/power.sh"
+RESERVE, DRBD = shipped.share("reserve"), shipped.share("drbd")
+POWER = shipped.example("power.sh")
 
 # A disk with one reservation, in the file `reservation`: its host and its key.
 SG_PERSIST = r"""[ ! -e plain ] || { echo 'PR in (Read reservation): command not supported'; exit 9; }

@@ -9,11 +9,12 @@ import subprocess
 import pytest
 import yaml
 
-from harness import RAFTCTL, ROOT
+import shipped
+from harness import RAFTCTL
 from release_files import VERSION
 from releases import PREVIOUS
 
-COLLECTION = ROOT / "conf/ansible"
+COLLECTION = shipped.doc("ansible")
 ROLE = COLLECTION / "roles/raftd"
 FILTERS = runpy.run_path(str(COLLECTION / "plugins/filter/plan.py"))
 HOST = {"processor": "x86_64", "package_kinds": ["deb", "archive"], "status": None, "services": [], "lacks": [],
@@ -42,7 +43,7 @@ def test_it_is_installed_from_git_and_passes_the_linter(tmp_path):
     succeeds(tmp_path, "ansible-galaxy", "collection", "install", f"git+file://{clone}#/conf/ansible")
     assert re.search(rf"raftd.cluster +{VERSION}\b", succeeds(tmp_path, "ansible-galaxy", "collection", "list"))
 
-    example = shutil.copytree(ROOT / "conf/examples/ansible", tmp_path / "example")
+    example = shutil.copytree(shipped.example("ansible"), tmp_path / "example")
     tags = succeeds(tmp_path, "ansible-playbook", "-i", example / "inventory.yml", example / "site.yml", "--list-tags")
     assert "raftd_install, raftd_members, raftd_services" in tags
     page = succeeds(tmp_path, "ansible-doc", "-t", "role", "raftd.cluster.raftd")

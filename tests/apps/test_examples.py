@@ -1,4 +1,4 @@
-"""The files in conf/ work with the programs that read them."""
+"""The installed examples and units work with the programs that read them."""
 import ast
 import os
 import re
@@ -6,12 +6,12 @@ import subprocess
 
 import pytest
 
+import shipped
 from certs import Certs
-from harness import BUILD, CALM, RAFTCTL, RAFTD, ROOT
+from harness import CALM, RAFTCTL, RAFTD, ROOT
 
-CONF = ROOT / "conf"
-EXAMPLES = CONF / "examples"
-UNITS = sorted([*(BUILD / "conf").glob("*.service"), *CONF.glob("*.timer"), *EXAMPLES.glob("*.service")])
+EXAMPLES = shipped.example()
+UNITS = sorted([*shipped.unit().glob("*.service"), *shipped.unit().glob("*.timer"), *EXAMPLES.glob("*.service")])
 BARRIER = EXAMPLES / "raftd-power@.service"  # it runs no application
 SHELL = sorted(EXAMPLES.glob("*.sh"))
 
@@ -32,7 +32,7 @@ def test_systemd_accepts_the_unit(unit, tmp_path):
     for path in UNITS:
         text = re.sub(r"(/\S+/|(?<=Start=))raftctl\b", str(RAFTCTL), path.read_text())
         text = re.sub(r"/\S+/raftd (?=-c)", f"{RAFTD} ", text).replace("/usr/bin/app", "/bin/true")
-        text = re.sub(r"=/\S+/share/raftd/", f"={CONF}/barriers/", text)
+        text = re.sub(r"=/\S+/share/raftd/", f"={shipped.share()}/", text)
         text = text.replace("=/usr/local/sbin/raftd-power", f"={EXAMPLES}/power.sh")
         text = text.replace("=/usr/local/bin/sidecar.py", f"={EXAMPLES}/sidecar.py")
         (tmp_path / path.name).write_text(text)
@@ -53,6 +53,14 @@ def test_unit_starts_the_application_again(unit):
 def test_unit_starts_no_raftd(unit):
     """An operator may have stopped or disabled it, as on a removed member."""
     assert not re.search(r"^(Wants|Requires|BindsTo|Upholds)=.*\braftd\.service", unit.read_text(), re.M)
+
+
+@pytest.mark.parametrize("unit", [x for x in UNITS if re.search(r"^Exec.*raftctl", x.read_text(), re.M)], ids=name)
+def test_unit_can_connect_with_the_mode_0660(unit):
+    """It runs as root with all capabilities, or it has the group."""
+    said = dict(re.findall(r"^(\w+)=(.*)$", unit.read_text(), re.M))
+    is_restricted = said.keys() & {"User", "DynamicUser", "CapabilityBoundingSet"}
+    assert not is_restricted or "raftd" in (said.get("Group"), said.get("SupplementaryGroups"))
 
 
 def test_the_pause_for_a_floating_address_follows_sigkill():
@@ -111,7 +119,7 @@ def test_the_index_leads_to_each_page():
               for name in re.findall(r"\]\(([^)#]+)", page.read_text())
               if page == INDEX or name.startswith("docs/design/")}
     assert set(PAGES) - linked == {INDEX, ROOT / "README.md"}
-    for manual in (CONF / "man").iterdir():
+    for manual in (ROOT / "conf/man").iterdir():
         assert f"| `{manual.name.rsplit('.', 2)[0]}` |" in INDEX.read_text()
 
 

@@ -10,8 +10,9 @@ import tempfile
 
 import pytest
 
+import shipped
 from databases import LEADER_KEY, eventually, programs
-from harness import RAFTCTL, ROOT, as_nobody, free_address, free_ports
+from harness import RAFTCTL, as_nobody, free_address, free_ports
 
 SSH = """#!/bin/sh
 [ -d "$HOSTS/$1" ] || { echo "ssh: connect to host $1: No route to host" >&2; exit 255; }
@@ -37,7 +38,7 @@ def run(script, node, hosts, names):
            "SSH": str(hosts / "ssh"), "HOSTS": str(hosts), "PATRONICTL_CONFIG_FILE": "config.yml",
            "LAVINMQ_CONFIGURATION_DIRECTORY": "."}
     (hosts / "lavinmq.ini").write_text("[clustering]\netcd_prefix = mq\n")
-    return subprocess.run([ROOT / "conf/examples" / script, *names], env=env, cwd=hosts, capture_output=True, text=True,
+    return subprocess.run([shipped.share(script), *names], env=env, cwd=hosts, capture_output=True, text=True,
                           check=False, timeout=120)
 
 

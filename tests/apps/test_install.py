@@ -7,12 +7,14 @@ import subprocess
 import pytest
 
 import gate_files
+import manual_paths
 import readme
+import shipped
 from harness import BUILD, EXIT_CONFIG, EXIT_DATA, EXIT_USAGE, RAFTCTL, RAFTD, ROOT
 from release_files import VERSION
 from releases import PREVIOUS
 
-UNIT = BUILD / "conf/raftd.service"
+UNIT = shipped.unit("raftd.service")
 
 
 def run(*words, **options):
@@ -66,6 +68,10 @@ def test_all_files_are_installed(installed):
     assert {x.name for x in [*(prefix / "bin").iterdir(), *(prefix / "sbin").iterdir()]} == {"raftctl", "raftd"}
 
 
+def test_it_has_what_the_manual_names(installed):
+    assert manual_paths.faults(prefix_of(installed)) == []
+
+
 def test_the_configuration_is_never_replaced(tmp_path):
     conf = tmp_path / "etc/raftd/raftd.conf"
     assert f"Created {conf}" in install(tmp_path)
@@ -93,7 +99,7 @@ def test_a_unit_that_cannot_be_copied_is_a_warning(tmp_path):
     ("1.0.0", True), ("", True)])
 def test_the_packages_advise_a_host_by_host_upgrade_only_from_a_supported_release(running, is_host_by_host):
     """If raftd does not report its version, the advice names the condition."""
-    done = run("sh", "-euc", f""". {ROOT}/conf/package-functions
+    done = run("sh", "-euc", f""". {shipped.share("package-functions")}
         is_active() {{ [ "$1" = raftd.service ]; }}
         raftctl() {{ echo raftctl {VERSION}; [ -z "{running}" ] || echo raftd {running}; }}
         say_how_to_restart""")
@@ -162,7 +168,7 @@ def seconds(text):
     return float(number) * (60 if unit_name == "min" else 1)
 
 
-@pytest.mark.parametrize("path", [UNIT, BUILD / "conf/raftd-backup.service"], ids=lambda path: path.name)
+@pytest.mark.parametrize("path", [UNIT, shipped.unit("raftd-backup.service")], ids=lambda path: path.name)
 def test_exposure(path):
     done = run("systemd-analyze", "security", "--offline=true", "--threshold=15", path)
     assert done.returncode == 0, done.stdout.splitlines()[-1]

@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import lavinmq
-from harness import RAFTCTL, ROOT, Cluster, wait_until
+import shipped
+from harness import RAFTCTL, Cluster, wait_until
 from lavinmq_rounds import SCENARIOS, Brokers, describe, run_rounds
 from maintenance import add_check, boot, maintain
 from proxy import behind_proxies, isolated
@@ -111,7 +112,7 @@ def install_check(node, life):
     (node.dir / ".clustering_id").write_text(lavinmq.base36(int(life.arguments[0])))
     return add_check(node, f"PATH={RAFTCTL.parent}:$PATH RAFTCTL_SOCKET={node.sock} LAVINMQ_DATADIR={node.dir} "
                            f"LAVINMQ_CONFIGURATION_DIRECTORY={node.dir} "
-                           f"{ROOT}/conf/examples/lavinmq-check.sh $1")
+                           f"{shipped.share('maintain.d/lavinmq')} $1")
 
 
 def test_the_only_node_in_sync_does_not_go(make_cluster):

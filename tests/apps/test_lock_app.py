@@ -8,16 +8,17 @@ import shutil
 import signal
 
 import pytest
+import shipped
 from exec_jobs import Exec, comm
-from harness import RAFTCTL, ROOT, new_network, wait_until
+from harness import RAFTCTL, new_network, wait_until
 from lan import ip
 from shaped import can_make_namespaces
 
 pytestmark = [pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to run a process as another user"),
               pytest.mark.no_sanitizer("LeakSanitizer does not work after a change of the user")]
 
-UNIT = (ROOT / "conf/examples/lock-app.service").read_text()
-ADDRESS = (ROOT / "conf/examples/lock-address.conf").read_text()
+UNIT = shipped.example("lock-app.service").read_text()
+ADDRESS = shipped.example("lock-address.conf").read_text()
 GROUP = 7400  # of [admin]
 
 

@@ -14,6 +14,7 @@ import types
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import shipped
 from harness import BUILD, CALM, RAFTCTL, RAFTD, ROOT, SLOWDOWN, WITH_PARENT, new_network, wait_until
 from lan import ip
 from maintenance import SHORT_PROOF
@@ -67,7 +68,7 @@ def _shell(tmp_path):
                                         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, start_new_session=True))
         return started[-1]
 
-    (tmp_path / "conf").symlink_to(ROOT / "conf")
+    (tmp_path / "conf").symlink_to(shipped.doc())
     programs = {"server": FENCED_PUT + "exec sleep 600", "nightly": "echo ran", "systemctl": 'echo systemctl "$@"'}
     for name, text in programs.items():
         (tmp_path / name).write_text(f"#!/bin/sh -e\n{text}\n")

@@ -9,6 +9,7 @@ import tempfile
 
 import pytest
 
+import shipped
 from harness import BUILD, RAFTCTL, RAFTD, ROOT
 
 CONF = BUILD / "conf"
@@ -64,7 +65,7 @@ def test_pages_name_pages_and_files_that_exist(name):
     for other, section in re.findall(r"^\.Xr (raft\S+) (\d)", text, re.M):
         assert f"{other}.{section}" in PAGES
     for path in re.findall(r"share/doc/raftd/(\S+)", text):
-        assert (ROOT / ("conf" if path.startswith("examples/") else "docs") / path).exists(), path
+        assert shipped.doc(path).exists(), path
 
 
 @pytest.mark.parametrize("name", PAGES)
@@ -147,7 +148,7 @@ def test_every_problem():
     assert len(codes) > 30 and heads(page("raftd-http.7")) >= codes
     done = run(ROOT / "scripts/symptoms", "--check")
     assert done.returncode == 0, done.stderr
-    for choices in re.findall(r'code(?:=~|!~|", )"(.*?)"', (ROOT / "conf/prometheus/raftd.rules.yml").read_text()):
+    for choices in re.findall(r'code(?:=~|!~|", )"(.*?)"', shipped.doc("prometheus/raftd.rules.yml").read_text()):
         for pattern in choices.split("|"):
             assert any(re.fullmatch(pattern, code) for code in codes), f"an alert has the unknown code {pattern}"
 

@@ -1,14 +1,16 @@
 """/metrics, and the rules and dashboard that use it, checked by promtool."""
 import json
 import re
+import shutil
 import subprocess
 import textwrap
 import time
 
 import pytest
+import shipped
 from harness import ROOT, wait_until
 
-PROMETHEUS = ROOT / "conf/prometheus"
+PROMETHEUS = shipped.doc("prometheus")
 NAME = re.compile(r"\b(?:raftd|process)_[a-z0-9_]+\b")
 
 
@@ -101,8 +103,9 @@ def test_rules_pass_the_check():
 
 
 @pytest.mark.parametrize("name", ["raftd.rules.test.yml", "raftd.hours.test.yml"])
-def test_alerts_fire_when_they_should(name):
-    assert "SUCCESS" in promtool("test", "rules", PROMETHEUS / name)
+def test_alerts_fire_when_they_should(name, tmp_path):
+    shutil.copy(PROMETHEUS / "raftd.rules.yml", tmp_path)
+    assert "SUCCESS" in promtool("test", "rules", shutil.copy(ROOT / "conf/prometheus" / name, tmp_path))
 
 
 def test_each_alert_has_a_description():
@@ -121,7 +124,7 @@ def test_the_rules_of_the_manual_pass_the_check(tmp_path):
 def test_rules_and_dashboard_name_metrics_that_exist(make_cluster):
     served = names_served(make_cluster(1)[1].start())
     rules = (PROMETHEUS / "raftd.rules.yml").read_text()
-    board = json.loads((ROOT / "conf/grafana/raftd.json").read_text())
+    board = json.loads(shipped.doc("grafana/raftd.json").read_text())
     asked = [t["expr"] for p in board["panels"] for t in p["targets"]]
     for expression in [rules, *asked]:  # the texts of the alerts have queries, too
         names = set(NAME.findall(expression))

@@ -11,6 +11,7 @@ import urllib.parse
 import urllib.request
 
 import pytest
+import shipped
 from exec_jobs import Exec
 from harness import RAFTCTL, ROOT, WITH_PARENT, wait_until
 
@@ -63,7 +64,7 @@ def prometheus(cluster, directory):
     address = f"{cluster.address}:{cluster.new_ports(1)[0]}"
     (directory / "prometheus.yml").write_text(json.dumps({
         "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
-        "rule_files": [str(ROOT / "conf/prometheus/raftd.rules.yml")],
+        "rule_files": [str(shipped.doc("prometheus/raftd.rules.yml"))],
         "scrape_configs": [{"job_name": "raftd", "static_configs": [{"targets": [node.http for node in cluster]}]}]}))
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -105,7 +106,7 @@ def test_prometheus_names_a_dead_host_and_an_application(webs, tmp_path):
             assert {name: alerts().get(name) for name in wanted} == wanted
         assert {rule["health"] for rule in ask("rules")["groups"][0]["rules"]} == {"ok"}
 
-        board = json.loads((ROOT / "conf/grafana/raftd.json").read_text())
+        board = json.loads(shipped.doc("grafana/raftd.json").read_text())
         panels = {panel["title"]: [series["metric"] for target in panel["targets"] for series in
                                    ask("query", query=re.sub(r"\$__\w+", "1m", target["expr"].replace("$job", "raftd")))
                                    ["result"]] for panel in board["panels"]}

@@ -13,10 +13,11 @@ import threading
 import pytest
 
 import etcd
+import shipped
 from databases import LEADER_KEY, Databases, eventually
 from gateway import Client, b64
 from harness import ROOT, WITH_PARENT
-from maintenance import add_check, boot, install_shipped_checks, maintain
+from maintenance import add_check, boot, maintain
 from proxy import behind_proxies, isolated
 
 USER, SECRET = "patroni", "0123456789abcdef0123456789abcdef01234567"
@@ -124,8 +125,7 @@ def test_the_primary_goes_only_when_its_rebooted_replica_streams(api_trio):
         replica = next(database for database in databases if database is not primary)
         first, second, _ = api_trio
         for node, database in ((first, replica), (second, primary)):
-            shipped = install_shipped_checks(node.dir / "usr").parent.parent / "share/raftd/maintain.d/patroni"
-            add_check(node, f"PATRONICTL_CONFIG_FILE={database.conf} {shipped} $1")
+            add_check(node, f"PATRONICTL_CONFIG_FILE={database.conf} {shipped.share('maintain.d/patroni')} $1")
         maintain(first, "--reboot").ends()
         waiting = maintain(second, "--reboot")
         replica.end_patroni(signal.SIGTERM)
@@ -211,7 +211,7 @@ def test_patroni_moves_from_etcd_while_postgresql_runs(api_trio):
 
 def test_in_synchronous_mode_the_primary_goes_only_beside_a_synchronous_standby(api_trio):
     def check():
-        return subprocess.run([ROOT / "conf/examples/patroni-check.py", "before"], capture_output=True, text=True,
+        return subprocess.run([shipped.share("patroni-check.py"), "before"], capture_output=True, text=True,
                               env={**os.environ, "PATRONICTL_CONFIG_FILE": primary.conf}, check=False)
 
     def tag(nosync):
@@ -245,7 +245,7 @@ def test_the_standing_check_asks_each_member_with_tls(tmp_path, primary, replica
     def check(**ctl):
         config = {"name": "a", "restapi": {"listen": address, "certfile": "any"}, "ctl": ctl}
         (tmp_path / "config.yml").write_text(json.dumps(config))
-        return subprocess.run([ROOT / "conf/examples/patroni-check.py", "before"], capture_output=True, text=True,
+        return subprocess.run([shipped.share("patroni-check.py"), "before"], capture_output=True, text=True,
                               env={**os.environ, "PATRONICTL_CONFIG_FILE": tmp_path / "config.yml"}, check=False)
 
     subprocess.run([ROOT / "tests/lib/make-certs", tmp_path, "--cluster", "c", "--ids", "1"], check=True)

@@ -21,11 +21,12 @@ import threading
 import time
 
 import lib_path  # noqa: F401
+import shipped
 from campaign import run_campaign, say
-from harness import ROOT, SLOWDOWN, Cluster, wait_until
+from harness import SLOWDOWN, Cluster, wait_until
 from load import percentiles
 
-EXAMPLE = ROOT / "conf/examples/haproxy.cfg"
+EXAMPLE = shipped.example("haproxy.cfg")
 NOTICE_S = 2.5  # inter + fastinter + two times timeout check, and time to be scheduled
 
 

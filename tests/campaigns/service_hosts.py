@@ -12,8 +12,9 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 
 import lib_path  # noqa: F401
+import shipped
 from copies import Copies
-from harness import ELECTION_TIMEOUT_S, RAFTD, ROOT, Node, wait_until
+from harness import ELECTION_TIMEOUT_S, RAFTD, Node, wait_until
 from lan import Host
 from service_clients import DNS_PORT, HTTP_PORT, LOCK, WEB_PORT, Copy
 from unit import Unit
@@ -137,7 +138,7 @@ def keepalived_state(machine: Machine) -> str:
 
 def haproxy(directory: pathlib.Path) -> Unit:
     conf = directory / "haproxy.cfg"
-    example = (ROOT / "conf/examples/haproxy-lock.cfg").read_text()
+    example = shipped.example("haproxy-lock.cfg").read_text()
     conf.write_text(re.sub(r"(?m)^ *(log|option tcplog).*\n", "", example))
     return Unit(["haproxy", "-db", "-f", conf], directory / "haproxy.log")
 

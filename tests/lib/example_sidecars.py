@@ -8,9 +8,10 @@ import tempfile
 import threading
 import time
 
-from harness import BUILD, ROOT, SLOWDOWN, WITH_PARENT
+import shipped
+from harness import BUILD, SLOWDOWN, WITH_PARENT
 
-EXAMPLES = ROOT / "conf/examples"
+EXAMPLES = shipped.example()
 
 
 def load_sidecar():

@@ -6,7 +6,8 @@ import shutil
 import signal
 import subprocess
 
-from harness import RAFTCTL, ROOT, SLOWDOWN, wait_until
+import shipped
+from harness import RAFTCTL, SLOWDOWN, wait_until
 
 KEY = "raftd-maintenance"
 SHORT_PROOF = "200ms"  # for which a next copy has to last
@@ -62,11 +63,9 @@ def add_check(node, script: str) -> pathlib.Path:
 
 def install_shipped_checks(prefix: pathlib.Path) -> pathlib.Path:
     """Copies raftctl and the checks to their places below the prefix. Returns the path of raftctl."""
-    for source, place in ((RAFTCTL, "bin/raftctl"), ("conf/maintain.d/patroni", "share/raftd/maintain.d/patroni"),
-                          ("conf/examples/lavinmq-check.sh", "share/raftd/maintain.d/lavinmq"),
-                          ("conf/examples/patroni-check.py", "share/raftd/patroni-check.py")):
-        (prefix / place).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(ROOT / source, prefix / place)
+    shutil.copytree(shipped.share(), prefix / "share/raftd")
+    (prefix / "bin").mkdir()
+    shutil.copy(RAFTCTL, prefix / "bin")
     return prefix / "bin/raftctl"
 
 

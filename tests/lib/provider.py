@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Self
 
-from harness import ROOT
+import shipped
 from lan import BRIDGE_ADDRESS, ip
 
 PORT = 8700
@@ -38,7 +38,7 @@ class Provider(contextlib.ExitStack):
         header = self.directory / f"header{host}"
         header.write_text(f"Authorization: Bearer {host}\n")
         return (f"no_proxy={BRIDGE_ADDRESS} CLOUD_API=http://{BRIDGE_ADDRESS}:{PORT} CLOUD_SERVER={host} "
-                f"CLOUD_HEADER={header} {ROOT}/conf/examples/attach.sh")
+                f"CLOUD_HEADER={header} {shipped.example('attach.sh')}")
 
     def count(self, host: int, word: str, status: int | None = None) -> int:
         return sum(call[:2] == (host, word) and status in (None, call[2]) for call in list(self.calls))

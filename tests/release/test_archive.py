@@ -7,6 +7,7 @@ import subprocess
 import tarfile
 
 import gate_files
+import manual_paths
 import pytest
 import readme
 from certs import BROKEN_OPENSSL
@@ -106,6 +107,14 @@ def test_init_tls_a_lock_and_top(root, furnish):
         terminal.shows(r"\x1b\[\?1049h(?s:.*)leader")
         terminal.type("q")
         assert terminal.process.wait(30 * SLOWDOWN) == 0
+
+
+def test_it_installs_what_the_manual_names(root):
+    """In 0.9.0, this example was a file, and not a link."""
+    root.write("usr/local/share/doc/raftd/examples/patroni-first.py", "")
+    root.shell(f"umask 077; {NAME}/install")
+    assert manual_paths.faults(root.path / "usr/local") == []
+    assert (root.path / "usr/local/share/doc/raftd/examples/patroni-first.py").is_symlink()
 
 
 def test_the_locked_memory_of_the_guardian_fits_into_the_usual_limit(root):

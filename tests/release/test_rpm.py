@@ -1,8 +1,11 @@
 """The RPM of scripts/build-release, as a file. tests/systemd/rpm_tests.py installs it."""
+import os
 import platform
 import re
 import subprocess
 
+import manual_paths
+import pytest
 import readme
 from harness import ROOT
 from release_files import ARCHIVE, VERSION, expect_the_programs_of
@@ -12,6 +15,10 @@ RPM = ARCHIVE.with_name(f"raftd-{VERSION}-1.{platform.machine()}.rpm")
 
 def query(*words):
     return subprocess.check_output(["rpm", "-qp", *words, RPM], text=True)
+
+
+def unpack(directory):
+    subprocess.run(["bash", "-o", "pipefail", "-c", 'rpm2archive - <"$0" | tar -xz', RPM], cwd=directory, check=True)
 
 
 def test_rpmlint_finds_only_what_has_a_reason():
@@ -45,7 +52,7 @@ def test_shellcheck_accepts_the_scriptlets():
 
 
 def test_units_and_manual_pages_name_files_of_the_rpm(tmp_path):
-    subprocess.run(["bash", "-o", "pipefail", "-c", 'rpm2archive - <"$0" | tar -xz', RPM], cwd=tmp_path, check=True)
+    unpack(tmp_path)
     texts = subprocess.check_output("zcat -f usr/lib/systemd/system/* usr/share/man/*/*", shell=True, cwd=tmp_path,
                                     text=True)
     paths = set(re.findall(r"/(usr/[\w/]*/(?:raftctl|raftd(?:/[\w.-]*\w)?))(?![\w-])", texts))
@@ -55,9 +62,22 @@ def test_units_and_manual_pages_name_files_of_the_rpm(tmp_path):
     assert [path for path in paths if not (tmp_path / path).exists()] == []
 
 
-def test_firewalld_reads_the_service_with_the_default_port():
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the root")
+@pytest.mark.parametrize("docs", ["--includedocs", "--excludedocs"])
+def test_the_line_of_the_manual_installs_what_the_manual_names(tmp_path, docs):
+    """On a host that demands signatures."""
+    line = readme.line("# installs or upgrades", "docs/installing.md").partition("#")[0].split()
+    forced = ["--force-debian"] * ("--force-debian" in subprocess.check_output(["rpm", "--help"], text=True))
+    subprocess.run([*line[:-1], *forced, "--define", "_pkgverify_level all", "--root", tmp_path, "--nodeps",
+                    "--noscripts", docs, RPM], check=True)
+    has_manual = docs == "--includedocs"
+    assert manual_paths.faults(tmp_path / "usr", has_manual) == []
+    assert (tmp_path / "usr/share/doc/raftd/tls.md").exists() == has_manual
+
+
+def test_firewalld_reads_the_service_with_the_default_port(tmp_path):
     from firewall.core.io.service import service_reader
 
-    port = re.findall(r"^#listen = 0.0.0.0:(\d+)$", (ROOT / "conf/raftd.conf").read_text(), re.M)[0]
-    assert service_reader("raftd.xml", str(ROOT / "conf/firewalld")).ports == [(port, "tcp")]
-    assert "/usr/lib/firewalld/services/raftd.xml" in query("--list").splitlines()
+    unpack(tmp_path)
+    port = re.findall(r"^#listen = 0.0.0.0:(\d+)$", (tmp_path / "usr/share/raftd/raftd.conf").read_text(), re.M)[0]
+    assert service_reader("raftd.xml", str(tmp_path / "usr/lib/firewalld/services")).ports == [(port, "tcp")]

@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator
 
 import gate_files
+import manual_paths
 import members
 from harness import ROOT, SLOWDOWN
 from hosts import READY_MS_MAX, Host, Hosts, expect
@@ -43,6 +44,8 @@ def installation(hosts: Hosts) -> str:
                       "fish/vendor_completions.d/raftctl.fish"):
             expect((host.root / "usr/share" / shell).exists(), shell)
         expect((host.root / "usr/lib/firewalld/services/raftd.xml").exists(), "firewalld finds its file")
+    faults = manual_paths.faults(hosts[0].root / "usr")
+    expect(not faults, faults)
     expect(len({host.id() for host in hosts}) == len(hosts), "ids differ")
     return "ids " + " ".join(str(host.id()) for host in hosts)
 

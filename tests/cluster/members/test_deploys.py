@@ -8,8 +8,9 @@ import subprocess
 import sys
 
 import pytest
+import shipped
 from exec_jobs import Exec, announce, told_of
-from harness import RAFTCTL, ROOT, wait_until
+from harness import RAFTCTL, wait_until
 from maintenance import USUAL_PROOF, Command, add_check, holder, is_untouched, line, maintain
 from views import leader_of
 
@@ -63,7 +64,7 @@ class Service:
         with (home / "log").open("w") as log:
             self.units.append(subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", "sh", "-c", UNIT, "sh", *self.words(node)], cwd=home, stderr=log,
-                env={**os.environ, "PYTHONPATH": str(ROOT / "conf/examples")}, start_new_session=True))
+                env={**os.environ, "PYTHONPATH": str(shipped.example())}, start_new_session=True))
         (home / "pid").write_text(str(self.units[-1].pid))
         wait_until(lambda: (node.id, version) in self.starts() or node.id in line(node)
                    or (told_of(node)["applications"] or 0) > before, 30, f"it is on n{node.id}")

@@ -5,8 +5,9 @@ import subprocess
 import time
 
 import pytest
+import shipped
 from admin_socket import AdminSocket
-from harness import BUILD, as_nobody, wait_until
+from harness import as_nobody, wait_until
 from problems import await_end, await_problem, codes
 
 
@@ -65,7 +66,7 @@ def test_the_unit_reports_a_backup_without_a_quorum(make_cluster):
     cluster = make_cluster(2).formed()
     cluster[2].kill()
     wait_until(lambda: not cluster[1].status()["leader"], 30, "there is no leader")
-    unit = (BUILD / "conf/raftd-backup.service").read_text()
+    unit = shipped.unit("raftd-backup.service").read_text()
     for may_fail, line in re.findall(r"^ExecStart\w*=(-?)\S+ (.*) --timeout \w+$", unit, re.M):
         words = string.Template(line).substitute(BACKUP_DIR=cluster.dir / "backups", BACKUP_KEEP=2).split()
         if cluster[1].ctl(*words, timeout="300ms").code and not may_fail:

@@ -6,7 +6,8 @@ import socket
 import subprocess
 
 import pytest
-from harness import EXIT_CONFIG, EXIT_IO, EXIT_USAGE, RAFTCTL, RAFTD, ROOT, free_address, free_ports
+import shipped
+from harness import EXIT_CONFIG, EXIT_IO, EXIT_USAGE, RAFTCTL, RAFTD, free_address, free_ports
 
 GOOD = """[node]
 id = 1
@@ -52,7 +53,7 @@ def test_bad_command_line(words):
 
 
 def test_sample_configuration_is_valid():
-    done = raftd("-c", ROOT / "conf/raftd.conf", "--check-config")
+    done = raftd("-c", shipped.share("raftd.conf"), "--check-config")
     assert done.returncode == 0, done.stderr
 
 
@@ -105,6 +106,7 @@ def test_options_override_the_file(conf):
     ("[node]\nid = 1\n[raft]\nheartbeat_interval = 400ms\n", 4, "election_timeout"),
     ("[node]\nid = 1\n[storage]\nmap_size = lots\n", 4, "size"),
     ("[node]\nid = 1\n[admin]\nmode = 0999\n", 4, "octal"),
+    ("[node]\nid = 1\n[admin]\nmode = 432\n", 4, "raftd's own user"),
     ("[node]\nid = 1\n[log]\nlevel = loud\n", 4, "error, warning"),
     ("[node]\nid = 1\n[log]\nformat = xml\n", 4, "json"),
     ("[node]\nid = 1\n[tls]\ncert = /x\n", 4, "all of cert, key and ca"),

@@ -12,7 +12,8 @@ import termios
 import time
 
 import pytest
-from harness import RAFTCTL, RAFTD, ROOT, SLOWDOWN, Conversation, wait_until
+import shipped
+from harness import RAFTCTL, RAFTD, SLOWDOWN, Conversation, wait_until
 from inject import kills_at_each, strace_works, was_killed
 from new_hosts import SECONDS, TIMING, found, grow, host, init_words, invite, run, tree, unchanged, works
 from timers import clock_at
@@ -114,7 +115,7 @@ def test_a_missing_file_is_made_with_places_of_its_own(make_cluster):
 def test_the_operators_file_is_kept(make_cluster):
     node = host(make_cluster(0))
     own = f"[node]\ndata_dir = {node.data}\nlisten = {node.address}\n[api]\nhttps = yes # needs [tls]"
-    before = ("\ufeff" + (ROOT / "conf/raftd.conf").read_text() + own).replace("\n", "\r\n").encode()
+    before = ("\ufeff" + shipped.share("raftd.conf").read_text() + own).replace("\n", "\r\n").encode()
     target = node.dir / "target.conf"
     target.write_bytes(before)
     target.chmod(0o640)

@@ -17,8 +17,9 @@ import threading
 import time
 
 import pytest
+import shipped
 from cost import MEMORY_FACTOR
-from harness import BUILD, RAFTCTL, SLOWDOWN, as_nobody, process_state, wait_until
+from harness import RAFTCTL, SLOWDOWN, as_nobody, process_state, wait_until
 from offline import assert_from_the_clock, data_of, numbers_now, restored
 from views import leads
 
@@ -326,7 +327,7 @@ def test_corrupt_backups_go_before_an_intact_one(single, small_disks, is_full):
 
 
 def test_the_commands_of_the_timer(single):
-    unit = (BUILD / "conf/raftd-backup.service").read_text()
+    unit = shipped.unit("raftd-backup.service").read_text()
     env = dict(x.split("=") for x in re.search(r"^Environment=(.*)", unit, re.M)[1].split())
     assert env["BACKUP_DIR"] == "/var/lib/" + re.search(r"^StateDirectory=(.*)", unit, re.M)[1]
     env["BACKUP_DIR"] = single.dir / "dated"
