@@ -106,7 +106,6 @@ def test_options_override_the_file(conf):
     ("[node]\nid = 1\n[raft]\nheartbeat_interval = 400ms\n", 4, "election_timeout"),
     ("[node]\nid = 1\n[storage]\nmap_size = lots\n", 4, "size"),
     ("[node]\nid = 1\n[admin]\nmode = 0999\n", 4, "octal"),
-    ("[node]\nid = 1\n[admin]\nmode = 432\n", 4, "raftd's own user"),
     ("[node]\nid = 1\n[log]\nlevel = loud\n", 4, "error, warning"),
     ("[node]\nid = 1\n[log]\nformat = xml\n", 4, "json"),
     ("[node]\nid = 1\n[tls]\ncert = /x\n", 4, "all of cert, key and ca"),
@@ -130,6 +129,14 @@ def test_bad_config_names_file_and_line(tmp_path, text, line, says):
         assert done.returncode == EXIT_CONFIG, done
         assert done.stdout == ""
         assert re.search(rf"^{re.escape(str(path))}:{line}: .*({says})", done.stderr, re.M), done.stderr
+
+
+def test_a_mode_that_excludes_the_owner_is_refused(tmp_path):
+    """YAML turns an unquoted 0660 into 432."""
+    path = tmp_path / "bad.conf"
+    path.write_text(f"[node]\nid = 1\ndata_dir = {tmp_path}/data\n[admin]\nsocket = {tmp_path}/a\nmode = 432\n")
+    done = raftd("-c", path, "--check-config")
+    assert done.returncode == EXIT_CONFIG and f"{path}:6: " in done.stderr and "raftd's own user" in done.stderr, done
 
 
 def test_every_error_is_printed(tmp_path):
