@@ -57,7 +57,7 @@ def test_it_is_installed_from_git_and_passes_the_linter(tmp_path):
 def _plan(tmp_path):
     def plan(**given):
         return FILTERS["plan"]({"host": "web1", "name": "", "address": "10.0.0.1", "cluster": "prod",
-                                "package": "raftd*", "directories": [str(tmp_path)],
+                                "package": "raftd*", "directories": [str(tmp_path)], "is_learner": None,
                                 **dict.fromkeys(["settings", "applications", "services", "checks", "locks"]), **given})
     for name in ("billing", "raftd.deb"):
         (tmp_path / name).touch()
@@ -94,6 +94,13 @@ def test_a_host_gets_a_name_and_a_port(plan, host, name, address):
     ({"locks": {"a": "address = 10.0.0.9"}}, "has to have keys and values"),
     ({"settings": {"election_timeout": "1s"}}, "raftd_settings.election_timeout has to have keys and values"),
     ({"locks": {"a": {"barrier": "scsi"}}}, "raftd_locks.a.barrier is 'scsi', but it has to be none"),
+    ({"settings": yaml.safe_load("admin: {mode: 0660}")}, "raftd_settings.admin.mode is the number 432"),
+    ({"applications": {"a": "billing"}, "services": yaml.safe_load("a: {UMask: 0027}")}, "UMask is the number 23"),
+    ({"applications": {"a": "billing"}, "services": {"a": {"StateDirectoryMode": 0o770}}}, "octal digits in quotes"),
+    ({"applications": yaml.safe_load("a: {command: x, label: 1.10}")}, "a.label is the number 1.1"),
+    ({"locks": yaml.safe_load("a: {label: 1.10}")}, "a.label is the number 1.1"),
+    ({"applications": {"a": "billing"}, "settings": {"admin": {"mode": "0640"}}}, "a could not connect to raftd"),
+    ({"is_learner": True}, "a cluster needs a voter"),
     ({"package": "other*"}, "has no deb or archive for x86_64")])
 def test_a_mistake_in_the_variables_is_an_objection(plan, given, words):
     assert not objections(plan()) and words in objections(plan(**given))
@@ -227,16 +234,21 @@ def test_the_role_installs_no_release_before_the_previous_one(tmp_path, version,
     assert (done.returncode != 0, "the role installs only" in done.stdout) == (is_refused, is_refused), done.stdout
 
 
-def play(directory, tasks, variables):
-    """Runs tasks on this machine, with the role's variables. The directory `bin` is first in PATH."""
+def play(directory, tasks, variables, hosts=None):
+    """Runs tasks on this machine, with the role's variables. The directory `bin` is first in PATH. `hosts` has the
+    variables of each host of the group. A host keeps the files of `maintain` in a directory with its name."""
     (directory / "collections/ansible_collections/raftd").mkdir(parents=True, exist_ok=True)
     if not (link := directory / "collections/ansible_collections/raftd/cluster").exists():
         link.symlink_to(COLLECTION)
+    (directory / "inventory.yml").write_text(yaml.dump({"raftd": {"hosts": hosts or {"web1": {}}, "vars": {
+        **yaml.safe_load((ROLE / "defaults/main.yml").read_text()), "ansible_connection": "local",
+        "ansible_pipelining": True, "ansible_python_interpreter": "/usr/bin/python3"}}}))
     (directory / "play.yml").write_text(yaml.dump([{
-        "hosts": "localhost", "gather_facts": False, "tasks": tasks,
-        "environment": {"PATH": f"{directory}/bin:/usr/bin:/bin"},
+        "hosts": "raftd", "gather_facts": False, "tasks": tasks,
+        "environment": {"PATH": f"{directory}/bin:/usr/bin:/bin", "HOST": "{{ inventory_hostname }}",
+                        "RAFTCTL_MAINTAIN_DIR": f"{directory}/{{{{ inventory_hostname }}}}"},
         "vars": {**yaml.safe_load((ROLE / "vars/main.yml").read_text()), **variables}}]))
-    return ansible(directory, "ansible-playbook", "play.yml")
+    return ansible(directory, "ansible-playbook", "-i", "inventory.yml", "play.yml")
 
 
 def task_of(file, name):
@@ -245,10 +257,14 @@ def task_of(file, name):
     return next(task for task in flat(yaml.safe_load((ROLE / "tasks" / file).read_text())) if task["name"] == name)
 
 
-def fake_raftctl(directory, script):
+def fake(directory, program, script):
     (directory / "bin").mkdir(exist_ok=True)
-    (directory / "bin/raftctl").write_text(f'#!/bin/sh\necho "$*" >>{directory}/calls\n{script}\n')
-    (directory / "bin/raftctl").chmod(0o755)
+    (directory / "bin" / program).write_text(f'#!/bin/sh\necho "$*" >>{directory}/calls\n{script}\n')
+    (directory / "bin" / program).chmod(0o755)
+
+
+def fake_raftctl(directory, script):
+    fake(directory, "raftctl", script)
 
 
 def test_secrets_are_kept_out_of_temporary_and_public_files():
@@ -262,7 +278,7 @@ def test_an_application_has_90_s_to_stop(plan, tmp_path):
     tasks = [{"template": {"src": f"{ROLE}/templates/application.service.j2", "dest": f"{tmp_path}/{version}"},
               "vars": {"raftd_host": {"installed": version}}} for version in (VERSION, "0.9.0")]
     item = {"key": "a", "value": plan(applications={"a": {"command": "x"}})["applications"]["a"]}
-    assert play(tmp_path, tasks, {"item": item}).returncode == 0
+    assert play(tmp_path, tasks, {"item": item, "raftd_plan": plan()}).returncode == 0
     assert {"ExecStart=raftctl exec --name %N -- x", "TimeoutStopSec=90s"} <= {
         *(tmp_path / VERSION).read_text().splitlines()}
     assert "--name %N --grace 4s -- x" in (tmp_path / "0.9.0").read_text()
@@ -314,14 +330,145 @@ esac""")
     assert done.returncode == 0 and "--wait-timeout=260s" in (tmp_path / "calls").read_text(), done.stdout
 
 
+def seen_by(own, *members):
+    """Returns what the member `own` reports. A member is its id and what differs from a voter that answers."""
+    return {"installed": VERSION, "is_prepared": True, "status": {
+        "leader": {}, "term": 1, "role": "voter", "node": {"id": own},
+        "members": [{"id": n, "name": f"web{n}", "role": "voter", "answers": True, **more} for n, more in members]}}
+
+
+def change_members(directory, member, **variables):
+    """Runs the tasks that change the membership, for a group that lacks web3."""
+    host = seen_by(1, (1, {}), (3, member))
+    return play(directory, [{"import_tasks": f"{ROLE}/tasks/membership.yml"}], {
+        "raftd_host": host, "raftd_hosts": {"web1": host}, "raftd_plans": {"web1": {"is_learner": None}}, **variables})
+
+
 @pytest.mark.heavy
 @pytest.mark.parametrize("stops_services", [False, True])
 def test_a_removal_stops_a_service_only_with_the_variable(tmp_path, stops_services):
     fake_raftctl(tmp_path, 'case $* in *--stop-services*) ;; *) echo "use --stop-services" >&2; exit 6 ;; esac')
-    status = {"leader": {}, "term": 1, "role": "voter", "node": {"id": 1},
-              "members": [{"id": 3, "name": "web3", "answers": True}]}
-    tasks = [task for task in task_of("main.yml", "Apply the inventory")["block"] if "remov" in task["name"].lower()]
-    done = play(tmp_path, tasks, {
-        "raftd_host": {"installed": VERSION, "status": status}, "raftd_hosts": {"web1": {"status": status}},
-        "raftd_names": ["web1"], "raftd_away": [], "raftd_remove": ["web3"], "raftd_stop_services": stops_services})
-    assert done.returncode == 0 if stops_services else "use raftd_stop_services: true" in done.stdout, done.stdout
+    done = change_members(tmp_path, {}, raftd_remove=["web3"], raftd_stop_services=stops_services)
+    assert (done.returncode == 0, "use raftd_stop_services: true" not in done.stdout) == (stops_services,) * 2
+
+
+@pytest.mark.heavy
+def test_a_silent_member_is_removed_only_if_it_is_named(tmp_path):
+    fake_raftctl(tmp_path, "echo 'warning: the voters tolerate no failure' >&2")
+    done = change_members(tmp_path, {"answers": False}, raftd_remove="web31")
+    assert done.returncode == 0 and not (tmp_path / "calls").exists(), done.stdout
+    assert "web3 stays a member" in done.stdout
+    done = change_members(tmp_path, {"answers": False}, raftd_remove="web2,web3")
+    assert (tmp_path / "calls").read_text() == "remove-server 3\n"
+    assert '"msg": "warning: the voters tolerate no failure"' in done.stdout
+
+
+def test_the_cluster_gains_voters_before_it_loses_any():
+    learner = {"role": "learner"}
+    members = [(1, {}), (2, learner), (3, learner), (4, {}), (5, learner), (6, {**learner, "auto_promote": True})]
+    hosts = {f"web{n}": seen_by(n, *members, (7, {})) for n, _ in members}
+    plans = {name: {"is_learner": wanted} for name, wanted in zip(hosts, [True, False, None, None, True, False])}
+    for away in ([], ["web8"]):
+        changes = FILTERS["member_changes"](plans, hosts, {"names": [*hosts], "remove": [7], "away": away})
+        assert [(each["command"], each["id"], each["is_deferred"]) for each in changes] == [
+            ("promote", 2, False), ("demote", 1, bool(away)), ("remove-server", 7, bool(away))]
+
+
+@pytest.mark.parametrize(("roles", "in_maintenance", "failures"), [
+    ("vv", 0, 0), ("vvv", 0, 1), ("vvl", 0, 0), ("vvv", 1, 0), ("vvvvv", 0, 1), ("vvvvv", 1, 1)])
+def test_the_last_check_counts_only_the_voters_at_work(roles, in_maintenance, failures):
+    members = [(n, {"role": "voter" if role == "v" else "learner"}) for n, role in enumerate(roles)]
+    status = seen_by(1, *members)["status"]
+    names = [each["name"] for each in status["members"]]
+    assert FILTERS["failures_to_tolerate"](status, names, names[:in_maintenance]) == failures
+
+
+@pytest.mark.heavy
+def test_a_learner_is_invited_as_one(plan, tmp_path):
+    (tmp_path / "ca.key").write_text("the key")
+    fake_raftctl(tmp_path, """echo '{"changed": true, "line": "invitation"}'""")
+    tasks = [{"import_tasks": f"{ROLE}/tasks/invite.yml", "vars": task_of("join.yml", "Invite this host")["vars"]},
+             task_of("join.yml", "Wait until this host has the data, and its vote if it gets one")]
+    done = play(tmp_path, tasks, {"raftd_plan": plan(is_learner=True), "raftd_inviter": {"item": "web1"}})
+    assert done.returncode == 0, done.stdout
+    invite, _, wait = (tmp_path / "calls").read_text().splitlines()
+    assert invite.endswith("web1 10.0.0.1:7400 --replace web1 --learner") and "--for caught-up" in wait
+
+
+@pytest.mark.heavy
+def test_one_member_signs_all_new_certificates(tmp_path):
+    """raftd does not run on web1, as after a start with an expired certificate."""
+    (tmp_path / "ca.key").write_text("the key")
+    (tmp_path / "invite.yml").symlink_to(ROLE / "tasks/invite.yml")
+    fake_raftctl(tmp_path, f"""echo "$2 for $HOST: $(cat)" >>{tmp_path}/inputs
+echo '{{"changed": true, "line": "line of '$HOST'"}}'""")
+    looks = {"web1": {"is_prepared": True, "status": None}, "web2": seen_by(2),
+             "web3": {"is_prepared": False, "status": None}}
+    hosts = {name: {"raftd_plan": {"name": name}} for name in looks}
+    hosts["web2"]["raftd_certificate_names"] = ["a.example.org", "10.0.0.9"]
+    done = play(tmp_path, [task_of("members.yml", "Renew the certificates")], {
+        "raftd_renew_certificates": "true", "raftd_hosts": looks,
+        "raftd_host": "{{ raftd_hosts[inventory_hostname] }}"}, hosts)
+    assert done.returncode == 0 and "changed: [web1 -> web2]" in done.stdout, done.stdout
+    assert [line.split("/dev/stdin ")[1] for line in sorted((tmp_path / "calls").read_text().splitlines())[:2]] == [
+        "2 --renew --host a.example.org,10.0.0.9", "web1 --renew"]
+    assert sorted((tmp_path / "inputs").read_text().splitlines()) == [
+        "invite for web1: the key", "invite for web2: the key",
+        "join for web1: line of web1", "join for web2: line of web2"]
+
+
+@pytest.mark.heavy
+def test_a_host_in_maintenance_is_left_alone_unless_the_role_began_it(tmp_path):
+    """The role's turn has failed on web1 and web2, and has succeeded on web3. Then an operator has begun a maintenance
+    by hand on web2, and one with a command on web3."""
+    status = json.dumps({"role": "voter", "node": {"id": 1}})
+    fake_raftctl(tmp_path, f"""case $1$2 in
+--jsonstatus) echo '{status}' ;;
+maintain*) [ $HOST = web3 ] || {{ echo '{{"by_hand": false}}' >$RAFTCTL_MAINTAIN_DIR/record; exit 1; }} ;;
+*) exit 1 ;;
+esac""")
+    (tmp_path / "raftd.deb").touch()
+    (tmp_path / "raftd-1-linux.tar.gz").touch()
+    done = play(tmp_path, [
+        {"raftd.cluster.turn": {"script": "true"}, "ignore_errors": True},
+        {"shell": f"""echo '{{"by_hand": true}}' >{tmp_path}/web2/record; echo '{{}}' >{tmp_path}/web3/record""",
+         "run_once": True},
+        {"import_role": {"name": "raftd.cluster.raftd", "tasks_from": "check", "rolespec_validate": False}},
+        {"debug": {"msg": "{{ inventory_hostname }} continues without {{ raftd_away | join(' and ') }}"}}],
+        {}, {"web1": {}, "web2": {}, "web3": {}})
+    assert done.returncode == 0, done.stdout
+    assert re.findall(r"(\w+) is in maintenance, so the role leaves it alone", done.stdout) == ["web2", "web3"]
+    assert re.findall(r"\w+ continues without [\w ]+", done.stdout) == ["web1 continues without web2 and web3"]
+
+
+@pytest.mark.heavy
+def test_the_modules_run_with_the_interpreter_of_the_inventory(tmp_path):
+    fake(tmp_path, "python3.99", 'exec /usr/bin/python3 "$@"')
+    modules = [path.stem for path in (COLLECTION / "plugins/modules").glob("*.py")]
+    tasks = [{f"raftd.cluster.{name}": {"unknown": 1}, "ignore_errors": True} for name in modules]
+    done = play(tmp_path, tasks, {"ansible_python_interpreter": f"{tmp_path}/bin/python3.99"})
+    assert len((tmp_path / "calls").read_text().splitlines()) == len(modules) > 0, done.stdout
+
+
+@pytest.mark.heavy
+def test_an_application_gets_the_group_of_the_socket_only_if_it_needs_it(plan, tmp_path):
+    cases = [({}, []), ({"mode": "0660"}, ["raftd"]), ({"mode": "664", "group": "ops"}, ["ops"])]
+    plans = [plan(applications={"a": "billing"}, settings={"admin": admin}) for admin, _ in cases]
+    tasks = [{"template": {"src": f"{ROLE}/templates/application.service.j2", "dest": f"{tmp_path}/unit{n}"},
+              "vars": {"raftd_plan": own, "item": {"key": "a", "value": own["applications"]["a"]}}}
+             for n, own in enumerate(plans)]
+    assert play(tmp_path, tasks, {"raftd_host": {"installed": VERSION}}).returncode == 0
+    for n, (_, groups) in enumerate(cases):
+        assert re.findall("^SupplementaryGroups=(.*)", (tmp_path / f"unit{n}").read_text(), re.M) == groups
+
+
+@pytest.mark.heavy
+def test_the_rpm_is_installed_where_rpm_demands_a_signature(tmp_path):
+    fake(tmp_path, "rpm", f"""case $* in
+-qp*) echo {VERSION}-1 ;;
+-U*--nosignature*) touch {tmp_path}/installed ;;
+*) echo 'does not verify: no signature' >&2; exit 1 ;;
+esac""")
+    task = {"raftd.cluster.install": {"path": "raftd.rpm", "kind": "rpm", "oldest": PREVIOUS.name}}
+    done = play(tmp_path, [task], {})
+    assert done.returncode == 0 and (tmp_path / "installed").exists(), done.stdout

@@ -6,6 +6,7 @@ import ipaddress
 import os
 import re
 import shlex
+import stat
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
@@ -23,6 +24,7 @@ PACKAGES = {"deb": r"raftd(?!-dbgsym).*\.deb|(?!raftd).*\.deb", "rpm": r".*\.rpm
             "archive": r"(?!raftd-cluster-).*\.tar\.gz"}
 PROCESSORS = {"x86_64": "amd64|x86_64", "aarch64": "arm64|aarch64"}
 UNIT_TYPES = "service|socket|target|device|mount|automount|swap|timer|path|slice|scope"
+OCTAL_KEYS = re.compile(r"mode|\w+Mode|UMask")  # without quotes, YAML turns their 0660 into 432
 LISTED_MAX = 16  # names in a setting of [cluster]
 VARIABLES = {"application": "raftd_applications", "lock": "raftd_locks"}
 
@@ -48,9 +50,18 @@ def text(value: Any, where: str) -> str:
     return ("yes" if value else "no") if isinstance(value, bool) else "" if value is None else str(value).strip()
 
 
+def setting(key: str, value: Any, where: str) -> str:
+    """Returns the text of a setting. Refuses a number whose spelling matters, because YAML has lost that spelling."""
+    if OCTAL_KEYS.fullmatch(key) and isinstance(value, int) and not isinstance(value, bool):
+        raise Mistake(f"{where}.{key} is the number {value}, but it has to be octal digits in quotes, such as '0660'")
+    if key == "label" and isinstance(value, float):
+        raise Mistake(f"{where}.{key} is the number {value}, but it has to be in quotes, such as '1.10'")
+    return text(value, f"{where}.{key}")
+
+
 def lines(settings: Any, where: str) -> Lines:
     """A list repeats its key."""
-    return [[key, text(each, f"{where}.{key}")] for key, value in mapping(settings, where).items()
+    return [[key, setting(key, each, where)] for key, value in mapping(settings, where).items()
             for each in (value if is_list(value) else [value])]
 
 
@@ -164,9 +175,9 @@ def take_overrides(settings: Json, where: str) -> dict[str, str]:
 
 
 def label_of(given: Any, where: str, default: str) -> str:
-    label = text(given, where)
+    label = setting("label", given, where)
     if len(label.encode()) > LABEL_MAX:
-        raise Mistake(f"{where} has {len(label.encode())} bytes, and the limit is {LABEL_MAX}")
+        raise Mistake(f"{where}.label has {len(label.encode())} bytes, and the limit is {LABEL_MAX}")
     return label or default
 
 
@@ -182,7 +193,7 @@ def application(name: str, where: str, settings: Json, directories: list[str]) -
             digest = hashlib.sha1(content.read(), usedforsecurity=False).hexdigest()
         command = [f"/opt/{name}/{digest}/{name}"]
         version = digest[:8] if os.path.basename(file) == name else os.path.basename(file)
-    label = label_of(settings.get("label"), f"{where}.label", version)
+    label = label_of(settings.get("label"), where, version)
     options = {f"--{key}": text(settings.get(key), f"{where}.{key}") for key in ("grace", "check")}
     arguments = [*(each for pair in options.items() if pair[1] for each in pair), "--", *command,
                  *words(settings.get("args"), f"{where}.args")]
@@ -242,12 +253,31 @@ def services_of(given: Json) -> Json:
     return {"applications": applications, "locks": locks, "overrides": overrides, "absent": absent, "needs": needs}
 
 
+def socket_group(admin: Lines, applications: Json) -> str:
+    """Returns the group that the applications need to open the admin socket, or "" if every user can open it. They get
+    that group only if they need it, because it may also change the cluster. raftd itself refuses an invalid mode."""
+    settings = dict(admin)
+    mode = settings.get("mode", "0666")
+    if not re.fullmatch(r"[0-7]+", mode) or int(mode, 8) & stat.S_IWOTH:
+        return ""
+    if int(mode, 8) & stat.S_IWGRP:
+        return settings.get("group") or "raftd"
+    for name, each in applications.items():
+        if dict(each["service"]).get("User") not in ("root", "0", "raftd"):
+            raise Mistake(f"raftd_settings.admin.mode is {mode}, so the application {name} could not connect to raftd. "
+                          "Use '0660'")
+    return ""
+
+
 def plan(given: Json) -> Json:
     """Returns what one host is to have, or only `mistake`."""
     try:
         name, address = member_name(given["host"], given["name"]), with_port(text(given["address"], "raftd_address"))
         patterns = given["package"] if is_list(given["package"]) else [given["package"]]
-        return {"name": name, "address": address, "settings": settings_of(given, name, address), **services_of(given),
+        settings, services = settings_of(given, name, address), services_of(given)
+        return {"name": name, "address": address, "settings": settings, **services,
+                "is_learner": given["is_learner"] if isinstance(given["is_learner"], bool) else None,
+                "socket_group": socket_group(settings.get("admin", []), services["applications"]),
                 "package": ", ".join(map(str, patterns)),
                 "packages": [path for pattern in patterns for path in find(str(pattern), given["directories"])]}
     except Mistake as error:
@@ -369,13 +399,43 @@ def objections_of_host(own: Json, host: Json, away: Sequence[str]) -> Iterator[s
     yield from filter(None, [package(own, host).get("mistake")])
 
 
-def strangers(hosts: Mapping[str, Json], names: Sequence[str]) -> list[Json]:
-    """Returns the members that are no hosts of the group. A host that was renamed is known by its id."""
+def names_of(given: Any) -> list[str]:
+    """Accepts a list, or names with commas between them, which is what `-e NAME=VALUE` passes."""
+    return [str(each) for each in given] if is_list(given) else re.findall(r"[^,\s]+", str(given or ""))
+
+
+def unlisted(hosts: Mapping[str, Json], group: Json) -> list[Json]:
+    """Returns the members that are no hosts of the group, and for each whether raftd_remove names it. A host that was
+    renamed is known by its id."""
     statuses = [host["status"] for host in hosts.values() if host["status"]]
     newest: Json = max(statuses, key=lambda status: (bool(status["leader"]), status["term"]),
                        default={"members": []})
     ids = {status["node"]["id"] for status in statuses}
-    return [each for each in newest["members"] if each["name"] not in names and each["id"] not in ids]
+    return [{**each, "name": each["name"] or str(each["id"]),
+             "is_named": bool({each["name"], str(each["id"])} & {*names_of(group["remove"])})}
+            for each in newest["members"] if each["name"] not in group["names"] and each["id"] not in ids]
+
+
+def member_changes(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json) -> list[Json]:
+    """Returns the commands of raftctl that change the membership as the inventory asks, in a safe order: the cluster
+    gains voters before it loses any. It loses none while a host is away, because that host may be the replacement."""
+    changes = [{"command": "remove-server", "id": each["id"], "name": each["name"]}
+               for each in unlisted(hosts, group) if each["is_named"]]
+    for name, host in hosts.items():
+        status = host["status"] or {"members": []}
+        for own in (each for each in status["members"] if each["id"] == status["node"]["id"]):
+            is_voting = own["role"] == "voter" or bool(own.get("auto_promote"))
+            if plans[name]["is_learner"] is is_voting:
+                changes.append({"command": "demote" if is_voting else "promote", "id": own["id"], "name": own["name"]})
+    return [{**each, "is_deferred": command != "promote" and bool(group["away"])}
+            for command in ("promote", "demote", "remove-server") for each in changes if each["command"] == command]
+
+
+def failures_to_tolerate(status: Json, names: Sequence[str], in_maintenance: Sequence[str]) -> int:
+    """Returns the number of failures that the cluster has to survive after a run: one, if the group has enough voters
+    beside the hosts that are in maintenance."""
+    voters = sum(each["role"] == "voter" and each["name"] in names for each in status["members"])
+    return int((voters - 1) // 2 > len(in_maintenance))
 
 
 def numbers(version: str) -> list[int]:
@@ -403,8 +463,10 @@ def objections_of_group(plans: Mapping[str, Json], hosts: Mapping[str, Json], gr
                 if host["status"] and host["status"]["role"]}
     if len(clusters) > 1:
         yield f"{' and '.join(clusters.values())} are members of different clusters. Give each cluster its own group"
-    live = [str(each["name"] or each["id"]) for each in strangers(hosts, group["names"]) if each["answers"]]
-    if (kept := [name for name in live if name not in group["remove"]]) and not group["away"]:
+    if len(plans) == len(group["names"]) and all(own["is_learner"] for own in plans.values()):
+        yield "All hosts have raftd_learner, but a cluster needs a voter. Set it only for single hosts"
+    kept = [each["name"] for each in unlisted(hosts, group) if each["answers"] and not each["is_named"]]
+    if kept and not group["away"]:
         yield (f"The group lacks members that answer: {', '.join(kept)}. List them in the group. To remove them "
                f"from the cluster, set raftd_remove to [{', '.join(kept)}]")
 
@@ -423,6 +485,7 @@ def objections(plans: Mapping[str, Json], hosts: Mapping[str, Json], group: Json
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
-        functions: list[Callable[..., Any]] = [application_checks, drop_ins, freed_units, leftovers, lock_check,
-                                               member_names, misspelt, objections, package, plan, strangers, with_lists]
+        functions: list[Callable[..., Any]] = [
+            application_checks, drop_ins, failures_to_tolerate, freed_units, leftovers, lock_check, member_changes,
+            member_names, misspelt, names_of, objections, package, plan, unlisted, with_lists]
         return {each.__name__: each for each in functions}

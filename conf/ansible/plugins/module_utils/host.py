@@ -1,4 +1,6 @@
-"""What the modules of the role share. They run on hosts with Python 3.6 or later."""
+"""What the modules of the role share. They run on hosts with Python 3.6 or later.
+
+A module has no #! line, because Ansible would ignore ansible_python_interpreter if that line named python3."""
 import json
 import os
 from typing import Any, Dict, List, Optional
@@ -8,6 +10,9 @@ Json = Dict[str, Any]
 UNITS = "/etc/systemd/system"
 LOCKS = "/etc/raftd/locks"
 LOCK_HEAD = "# Ansible managed, by the role raftd.\n"
+MAINTAIN_DIR = os.environ.get("RAFTCTL_MAINTAIN_DIR") or "/var/lib/raftd-maintain"
+MAINTAIN_RECORD = f"{MAINTAIN_DIR}/record"  # raftctl keeps this file until the host's maintenance has ended
+TURN_FLAG = f"{MAINTAIN_DIR}/ansible-turn"  # exists if the role has begun that maintenance
 
 
 def read(path: str) -> Optional[str]:

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Installs a package of raftd, also an older one. That restarts nothing."""
 import re
 from typing import List
@@ -18,10 +17,12 @@ options:
 APT = "apt-get install -y --allow-downgrades -o DPkg::Lock::Timeout=120"
 RPM_VERSION = "--qf '%{VERSION}-%{RELEASE}'"
 # For each kind, three scripts for the file $1: its version, the installed version, and the installation.
+# raftd's RPM is not signed, so a host that demands signatures needs --nosignature.
 SCRIPTS = {
     "deb": ('dpkg-deb -f "$1" Version', "dpkg-query -W -f '${db:Status-Abbrev}${Version}' raftd | sed -n 's/^.i //p'",
             f'{APT} -s "$1" >/dev/null 2>&1 || apt-get update; DEBIAN_FRONTEND=noninteractive {APT} "$1"'),
-    "rpm": (f'rpm -qp {RPM_VERSION} "$1"', f"rpm -q {RPM_VERSION} raftd", 'rpm -U --oldpackage "$1"'),
+    "rpm": (f'rpm -qp --nosignature {RPM_VERSION} "$1"', f"rpm -q {RPM_VERSION} raftd",
+            'rpm -U --nosignature --oldpackage "$1"'),
     "archive": ("""tar -tzf "$1" | sed -n '1s/^raftd-\\(.*\\)-linux-.*/\\1/p'""",
                 "/usr/local/sbin/raftd --version | cut -d ' ' -f 2",
                 'set -e; d=$(mktemp -d); trap \'rm -rf "$d"\' EXIT; tar -C "$d" -xzf "$1"; sh "$d"/*/install')}

@@ -1,6 +1,6 @@
-#!/usr/bin/python3
 """Reports all that the role has to know of a host."""
 import glob
+import json
 import os
 import platform
 import shutil
@@ -8,8 +8,8 @@ import stat
 from typing import Any, Iterator, List, Optional
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.raftd.cluster.plugins.module_utils.host import (LOCK_HEAD, LOCKS, UNITS, Json, names_in,
-                                                                         raftctl, read, service)
+from ansible_collections.raftd.cluster.plugins.module_utils.host import (LOCK_HEAD, LOCKS, MAINTAIN_RECORD, TURN_FLAG,
+                                                                         UNITS, Json, names_in, raftctl, read, service)
 
 DOCUMENTATION = """
 module: look
@@ -97,6 +97,16 @@ def installed_version(module: Any) -> Optional[str]:
     return str(words[1]) if len(words) > 1 else None
 
 
+def is_in_maintenance() -> bool:
+    """Returns true if the host is in a maintenance that is not an interrupted turn of the role. It reads raftctl's
+    record, because raftd may be stopped during a maintenance. A corrupt record counts as the operator's."""
+    record = read(MAINTAIN_RECORD)
+    try:
+        return record is not None and (bool(json.loads(record).get("by_hand")) or not os.path.exists(TURN_FLAG))
+    except ValueError:
+        return True
+
+
 def main() -> None:
     module = AnsibleModule({"needs": {"type": "dict", "default": {}}}, supports_check_mode=True)
     versions = raftctl(module, "version") or {}
@@ -105,7 +115,7 @@ def main() -> None:
         "processor": platform.machine(), "package_kinds": package_kinds(module),
         "installed": installed_version(module), "running": versions.get("raftd"),
         "is_prepared": os.path.exists("/etc/raftd/tls/node.crt") and not os.path.exists("/etc/raftd/tls/UNFINISHED"),
-        "has_ca_key": os.path.exists("/etc/raftd/tls/ca.key"),
+        "has_ca_key": os.path.exists("/etc/raftd/tls/ca.key"), "is_in_maintenance": is_in_maintenance(),
         "status": status, "services": list(own_services(module, status or {})),
         "lacks": sorted(lacks(module, module.params["needs"]))}})
 

@@ -1,13 +1,15 @@
-#!/usr/bin/python3
 """Runs a script under `raftctl maintain`. Ansible shows nothing while a task runs, so no wait may be long."""
+import contextlib
 import json
+import os
 import subprocess
 import tempfile
 import time
-from typing import Any, Dict, List, Optional, Set, Tuple
+from typing import Any, Dict, Iterator, List, Optional, Set, Tuple
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.raftd.cluster.plugins.module_utils.host import Json, is_0_9, raftctl
+from ansible_collections.raftd.cluster.plugins.module_utils.host import (MAINTAIN_DIR, MAINTAIN_RECORD, TURN_FLAG, Json,
+                                                                         is_0_9, raftctl)
 
 DOCUMENTATION = """
 module: turn
@@ -51,6 +53,19 @@ def overrides(module: Any, node: Json) -> List[str]:
     return ["--force"] if voters < 3 or module.params["force"] else []
 
 
+@contextlib.contextmanager
+def flagged_as_turn() -> Iterator[None]:
+    """Flags the maintenance as the role's own for as long as it is open. A later run then finishes it, although the
+    role leaves a host alone in any other maintenance."""
+    os.makedirs(MAINTAIN_DIR, 0o755, exist_ok=True)
+    with open(TURN_FLAG, "w", encoding="utf-8") as flag:
+        os.fsync(flag.fileno())
+    yield
+    if not os.path.exists(MAINTAIN_RECORD):
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(TURN_FLAG)
+
+
 def take_turn(module: Any, node: Json, script: List[str]) -> Tuple[int, str]:
     """--wait-timeout also ends the wait for a service that stops slowly, so the attempt after that gets more time.
     After Ctrl-C, the turn of the earlier run continues. raftctl refuses a second one with the code `conflict`."""
@@ -59,7 +74,8 @@ def take_turn(module: Any, node: Json, script: List[str]) -> Tuple[int, str]:
     patient_until = time.monotonic() + module.params["patience"]
     while True:
         command = ["raftctl", "maintain", f"--wait-timeout={limit}s", *options, "--", *script]
-        status, output, holders = attempt(module, command)
+        with flagged_as_turn():
+            status, output, holders = attempt(module, command)
         limit = module.params["patience"] + (MOVES_S if node["node"]["id"] in holders else 0)
         busy = [each for each in holders if each in module.params["others"]
                 and first_seen.setdefault(each, time.monotonic()) + TURN_S > time.monotonic()]

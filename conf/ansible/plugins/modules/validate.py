@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Asks raftd's programs, also those of a package that is not installed yet, whether they accept the configuration."""
 import ctypes
 import json

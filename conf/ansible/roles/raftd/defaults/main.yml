@@ -3,8 +3,11 @@ raftd_group: raftd
 raftd_cluster: "{{ raftd_group }}"
 raftd_name: ""
 raftd_address: "{{ ansible_host | default(inventory_hostname) }}"
+raftd_learner: null
 raftd_package: "{{ inventory_dir | default(playbook_dir, true) }}/raftd*"
 raftd_ca_key: "{{ inventory_dir | default(playbook_dir, true) }}/ca.key"
+raftd_certificate_names: []
+raftd_renew_certificates: false
 raftd_settings: {}
 raftd_applications: {}
 raftd_services: {}

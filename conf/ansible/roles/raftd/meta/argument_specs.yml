@@ -3,7 +3,8 @@ argument_specs:
     short_description: Sets up a cluster of raftd with TLS, and runs applications and locks on it
     description:
       - Run the role as root, on all hosts of the group at once. Each step decides by what the hosts report, so you can repeat a run that has failed.
-      - The tag C(raftd_install) installs the package, and restarts raftd in turns. C(raftd_members) forms the cluster, and adds and removes members.
+      - The tag C(raftd_install) installs the package, and restarts raftd in turns. C(raftd_members) forms the cluster, and changes its members.
+        It also renews certificates.
         C(raftd_services) applies the settings, the applications and the locks.
     options:
       raftd_group:
@@ -17,6 +18,11 @@ argument_specs:
           - The default is the host's name in the inventory. If that is an address such as 10.0.0.1, the member is called host-10-0-0-1.
       raftd_address:
         description: The address at which the other members reach this host, with or without a port. The default is C(ansible_host) with the port 7400.
+      raftd_learner:
+        type: bool
+        description:
+          - C(true) makes this host a learner, which has all data but no vote. C(false) makes it a voter.
+          - Without this variable, a new host becomes a voter, and a member stays what it is.
       raftd_package:
         type: raw
         description:
@@ -29,11 +35,19 @@ argument_specs:
         description:
           - The first run stores the key of the authority in this file on the controller. The default is C(ca.key) beside the inventory.
           - New hosts need that key. Keep it secret, for example with ansible-vault.
+      raftd_certificate_names:
+        type: list
+        elements: str
+        description: More host names or IP addresses for this host's certificate, for clients of HTTPS. A member gets them with its next renewal.
+      raftd_renew_certificates:
+        type: bool
+        default: false
+        description: Gives each member a new certificate and key, without a restart. Set it for one run, with C(-e).
       raftd_settings:
         type: dict
         description:
           - "More settings for raftd.conf, by section, as in C({raft: {election_timeout: 1s}}). The role replaces that file."
-          - A list repeats its key. Put a number such as '0660' in quotes.
+          - A list repeats its key. A mode such as '0660' has to be in quotes.
       raftd_applications:
         type: dict
         description:
@@ -65,12 +79,12 @@ argument_specs:
         type: list
         elements: str
         description:
-          - The names of members that the role may remove although they answer. They must not be in the group.
-          - Without it, the role removes only members that are not in the group and do not answer.
+          - The names or ids of the members that the role removes from the cluster. They must not be in the group.
+          - The role removes no other member, even if the group lacks it and it does not answer.
       raftd_stop_services:
         type: bool
         default: false
-        description: Remove a member even if a running service will then have nowhere to run. Without it, the role fails, and the member stays.
+        description: Remove a member, or make it a learner, even if a running service will then have nowhere to run. Without it, the role fails.
       raftd_patience:
         type: int
         default: 20

@@ -16,6 +16,7 @@
       host: "{{ inventory_hostname }}"
       name: "{{ raftd_name }}"
       address: "{{ raftd_address }}"
+      is_learner: "{{ none if raftd_learner in [none, ''] else raftd_learner | bool }}"
       cluster: "{{ raftd_cluster }}"
       package: "{{ raftd_package }}"
       settings: "{{ raftd_settings or {} }}"
@@ -32,14 +33,22 @@
   raftd.cluster.look:
     needs: "{{ raftd_plan.needs | default({}) }}"
 
+- name: Note whether the host is in maintenance
+  ansible.builtin.set_fact: {raftd_is_left_alone: "{{ raftd_host.is_in_maintenance }}"}
+
+- name: Say that the host is left alone
+  ansible.builtin.debug:
+    msg: >-
+      {{ inventory_hostname }} is in maintenance, so the role leaves it alone. When the work there is done,
+      run raftctl undrain on it, and then run the role again.
+  when: raftd_is_left_alone
+
+- name: Leave a host that is in maintenance
+  ansible.builtin.meta: end_host
+  when: raftd_is_left_alone
+
 - name: Stop if the inventory does not fit the hosts
   vars:
-    raftd_plans: "{{ dict(ansible_play_batch | zip(ansible_play_batch | map('extract', hostvars, 'raftd_plan'))) }}"
-    raftd_whole_group:
-      names: "{{ raftd_names }}"
-      away: "{{ raftd_away }}"
-      remove: "{{ raftd_remove or [] }}"
-      previous: "{{ raftd_previous_release }}"
     raftd_objections: "{{ raftd_plans | raftd.cluster.objections(raftd_hosts, raftd_whole_group) }}"
   ansible.builtin.fail:
     msg: "{{ raftd_objections | join(' ') }} Nothing was changed."

@@ -25,29 +25,10 @@
           when: raftd_is_member
           tags: [raftd_services]
 
-        # A member has to stay if the host that replaces it has failed.
-        - name: Remove the members that the group lacks
-          ansible.builtin.command: >-
-            raftctl remove-server {{ item.id }} {{ '--dry-run' if ansible_check_mode else '' }}
-            {{ '--stop-services' if raftd_stop_services | bool and not raftd_is_0_9 else '' }}
-          loop: "{{ raftd_hosts | raftd.cluster.strangers(raftd_names) }}"
-          loop_control: {label: "{{ item.name }}"}
-          when:
-            - raftd_is_member and not raftd_away
-            - not item.answers or (item.name or item.id | string) in (raftd_remove or [])
-          run_once: true
-          check_mode: false
-          register: raftd_removal
-          changed_when: raftd_removal.rc == 0
-          failed_when: false
-          tags: [raftd_members]
-
-        - name: Show why a removal has failed
-          ansible.builtin.fail:
-            msg: "{{ (item.stderr ~ ' ' ~ item.stdout) | trim | replace('--stop-services', 'raftd_stop_services: true') }}"
-          loop: "{{ raftd_removal.results | default([]) | selectattr('rc', 'defined') | selectattr('rc') | list }}"
-          loop_control: {label: "{{ item.item.name }}"}
-          run_once: true
+        # The services come first, because they may need a new host as their standby.
+        - name: Promote, demote and remove members
+          ansible.builtin.import_tasks: membership.yml
+          when: raftd_is_member
           tags: [raftd_members]
 
         - name: Apply the changes
@@ -64,7 +45,7 @@
           ansible.builtin.debug:
             msg: >-
               {{ raftd_missed | join(', ') }} missed this run or a part of it. Such a host runs its old versions when it leads
-              or holds a lock. Mend what the error above names, and run the role again. If a new version has failed, name the old one.
+              or holds a lock. Correct what the message above names, and run the role again. If a new version has failed, name the old one.
           when: raftd_missed | length > 0 and not ansible_check_mode
           run_once: true
           tags: [raftd_install, raftd_members, raftd_services]
@@ -78,8 +59,15 @@
       when: raftd_host.has_ca_key
       tags: [raftd_members]
 
+    - name: Look at the voters
+      raftd.cluster.look:
+      when: raftd_is_member
+      run_once: true
+      tags: [raftd_install, raftd_members, raftd_services]
+
     - name: Test the cluster
-      ansible.builtin.command: raftctl health --tolerates {{ 0 if groups[raftd_group] | length < 3 else 1 }}
+      ansible.builtin.command: >-
+        raftctl health --tolerates {{ raftd_host.status | raftd.cluster.failures_to_tolerate(raftd_names, raftd_in_maintenance) }}
       when: raftd_is_member
       register: raftd_health
       until: raftd_health.rc == 0

@@ -1,4 +1,4 @@
-# Afterwards each host is a voter. A cluster that is only down or out of reach must not get a rival.
+# Afterwards each host is a member. A cluster that is only down or out of reach must not get a rival.
 - name: Found the cluster, if there has never been one
   ansible.builtin.command: raftctl --json init --name {{ raftd_cluster | quote }} --advertise {{ raftd_plan.address | quote }}
   environment: {RAFTD_NODE_NAME: "{{ raftd_plan.name }}"}
@@ -24,6 +24,25 @@
       delegate_to: localhost
       become: false
       diff: false
+
+# This comes before the start, because raftd does not start with an expired certificate. A renewal needs no leader.
+# Only one member gets to see the CA key. If raftd runs on none, each host has to sign its own certificate.
+- name: Renew the certificates
+  when: raftd_renew_certificates | bool and raftd_host.is_prepared and (raftd_is_member or not raftd_host.status)
+  block:
+    - name: Report the renewal in a check
+      ansible.builtin.debug: {msg: "{{ inventory_hostname }} would get a new certificate."}
+      when: ansible_check_mode
+      changed_when: true
+
+    - name: Renew the certificate of this host
+      ansible.builtin.import_tasks: invite.yml
+      vars:
+        raftd_signer: >-
+          {{ raftd_hosts | dict2items | selectattr('value.status') | selectattr('value.status.role') | map(attribute='key')
+             | first | default(inventory_hostname) }}
+        raftd_invite_arguments: ["{{ raftd_host.status.node.id if raftd_host.status else raftd_plan.name }}", --renew]
+      when: not ansible_check_mode
 
 - name: Start the hosts that have joined
   ansible.builtin.include_tasks: {file: start.yml, apply: {tags: [raftd_members]}}
