@@ -11,12 +11,12 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator
 
-from harness import ROOT, SLOWDOWN
+from harness import SLOWDOWN
 from hosts import Host, Hosts, expect, sh, wait_until
 
 CONTROLLER = "10.0.0.254"
 ANSIBLE = os.environ.get("ANSIBLE_PLAYBOOK", "ansible-playbook")
-EXAMPLE = ROOT / "conf/examples/ansible"
+DOCS = "usr/share/doc/raftd"
 RUN_S = 900
 SECRETS = re.compile(r"raftd_invite_1|PRIVATE KEY|LS0tLS1CRUdJTi")  # the last one is "-----BEGIN" in base64
 # All hosts have the same monotonic clock. The time is read before the report, so no pause makes two copies overlap.
@@ -64,9 +64,9 @@ class Beats:
 
 
 class Controller:
-    """A directory outside the checkout, with a copy of the example and the collection as ansible-galaxy installs it.
-    The steps edit the inventory, which begins as that of the example. Ansible runs in the network namespace of the
-    hosts."""
+    """A directory outside the checkout, with the example and the collection of the Debian package, which is installed
+    by the command of the package's manual. The steps edit the inventory, which begins as that of the example. Ansible
+    runs in the network namespace of the hosts."""
 
     def __init__(self, hosts: Hosts, packages: dict[str, pathlib.Path], renew: Callable[[Host], None]) -> None:
         self.hosts, self.packages, self.renew = hosts, packages, renew
@@ -84,12 +84,20 @@ class Controller:
                     "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "no", "ANSIBLE_SSH_CONTROL_PATH_DIR": f"{self.dir}/ssh",
                     "ANSIBLE_SSH_ARGS": f"-F none -i {self.dir}/ssh/id_ed25519 -o UserKnownHostsFile=/dev/null "
                                         "-o ControlMaster=auto -o ControlPersist=60s"}
-        shutil.copytree(EXAMPLE, self.dir)
+        self.installed = self.dir.parent / "package"
+        sh("dpkg-deb", "-x", packages["deb"], self.installed)
+        self.example = self.installed / DOCS / "examples/ansible"
+        shutil.copytree(self.example, self.dir)
         shutil.copy(packages["deb"], self.dir / "raftd.deb")
         shutil.copytree(hosts[0].root / "root/.ssh", self.dir / "ssh")
-        self.galaxy("build", ROOT / "conf/ansible", "--output-path", self.dir)
-        self.galaxy("install", *self.dir.glob("raftd-cluster-*.tar.gz"))
+        source = self.from_manual("sh", "ansible-galaxy collection install /").split()[3]
+        self.galaxy("install", f"{self.installed}{source}")
         sh("ip", "-n", hosts[0].namespace, "address", "add", f"{CONTROLLER}/24", "dev", "raftd-test")
+
+    def from_manual(self, language: str, beginning: str) -> str:
+        """Returns the first block of code in the package's ansible.md that begins with this text."""
+        page = (self.installed / DOCS / "ansible.md").read_text()
+        return str(re.findall(rf"^```{language}\n({re.escape(beginning)}.*?)^```", page, re.M | re.S)[0])
 
     def galaxy(self, *words: object) -> None:
         sh("env", "-i", *(f"{key}={value}" for key, value in self.env.items()),
@@ -102,7 +110,7 @@ class Controller:
     def write_inventory(self) -> None:
         """A variable that is None is left out."""
         import yaml  # type: ignore[import]  # it comes with Ansible
-        group = yaml.safe_load((EXAMPLE / "inventory.yml").read_text())["raftd"]
+        group = yaml.safe_load((self.example / "inventory.yml").read_text())["raftd"]
         group["hosts"] = {host.name: self.host_vars.get(host, {}) | {"ansible_host": host.address}
                           for host in self.listed}
         group["vars"] |= {"raftd_checks": {"mail": 'test "$(printf %s x)" = x'}, "raftd_settings": self.settings,
@@ -160,15 +168,21 @@ class Controller:
         expect(self.run() == 0, f"{self.log()}: the second run reports a change")
         expect(self.run("--check") == 0, f"{self.log()}: the check reports a change")
         expect(self.processes() == before, f"the second run has restarted one of {before}")
-        for host in self.listed:
-            wait_until(lambda: sorted((x["id"], x["role"], x["connected"]) for x in host.ctl("status")["members"])
-                       == sorted((x.id(), "voter", True) for x in self.listed), 60, f"{host} sees the voters")
+        self.await_members()
         for name, version in self.versions.items():
             self.beats.await_version(name, version)
         for host in self.listed:
             expect(host.ctl("status")["tls"], f"{host} has no TLS")
             expect(not SECRETS.search(host.run("journalctl", "--all", "-o", "verbose")), f"a secret in {host}'s log")
         expect((self.dir / "ca.key").stat().st_mode & 0o777 == 0o600, "only its owner can read ca.key")
+
+    def await_members(self) -> None:
+        for host in self.listed:
+            wait_until(lambda: sorted((x["id"], x["role"], x["connected"]) for x in host.ctl("status")["members"])
+                       == sorted((x.id(), self.role_of(x), True) for x in self.listed), 60, f"{host} sees the members")
+
+    def role_of(self, host: Host) -> str:
+        return "learner" if self.host_vars.get(host, {}).get("raftd_learner") else "voter"
 
     def processes(self, *units: str) -> list[str]:
         return [host.show("MainPID", unit) for host in self.listed for unit in units or ["raftd"]]

@@ -1,6 +1,7 @@
 """The stories of scripts/test-playbook. The applications give the verdict."""
 import re
 import shutil
+import textwrap
 import time
 from collections.abc import Callable
 from typing import NamedTuple
@@ -8,11 +9,11 @@ from typing import NamedTuple
 import members
 import units
 from controller import PROGRAM, Controller
-from harness import ROOT
 from hosts import Host, expect, sh, wait_until
 from releases import PREVIOUS
 
 AT_ONCE_S = 120  # for a whole run
+MEMBERS = ("--tags", "raftd_members")
 LOCK: dict[str, object] = {"address": f"{units.ADDRESS}/24", "unit": "vip.service", "check": "true"}
 
 
@@ -34,17 +35,20 @@ def install_docker(c: Controller) -> None:
 
 
 def allow_rpm(host: Host) -> None:
-    """Debian's rpm knows none of the host's packages, and that of Debian 12 installs only if it is forced."""
+    """Debian's rpm knows none of the host's packages, and that of Debian 12 installs only if it is forced.
+    This rpm also demands signatures, as rpm 6 does by default."""
+    (host.root / "etc/rpm").mkdir(exist_ok=True)
+    (host.root / "etc/rpm/macros.verify").write_text("%_pkgverify_level all\n")
     force = "--force-debian" if "--force-debian" in host.run("rpm", "--help") else ""
     (host.root / "usr/local/bin/rpm").write_text(f'#!/bin/sh\n[ "$1" != -U ] || set -- "$@" --nodeps {force}\n'
                                                  'exec /usr/bin/rpm --dbpath /var/lib/rpm "$@"\n')
     (host.root / "usr/local/bin/rpm").chmod(0o755)
 
 
-def await_address(c: Controller, address: str) -> None:
+def await_address(c: Controller, address: str, program: str = "vip") -> None:
     def holders() -> list[str]:
         return [host.name for host in c.listed if f" {address}/" in host.run("ip", "-o", "address")]
-    wait_until(lambda: holders() == [c.beats.await_version("vip", "0")], 30, f"only the holder has {address}")
+    wait_until(lambda: holders() == [c.beats.await_version(program, "0")], 30, f"only the holder has {address}")
 
 
 # ---- The life of a cluster ----
@@ -432,6 +436,61 @@ def only_host(c: Controller) -> None:
     expect(len(c.hosts[0].ctl("members")["members"]) == 2, "web3 is still a member")
 
 
+# ---- The operation of a cluster. Each step needs only the first one ----
+
+def with_learner(c: Controller) -> None:
+    """web4 is a learner, and only the group raftd can open the admin socket."""
+    c.listed, c.versions, c.settings["admin"] = c.hosts[:4], {"billing": "1"}, {"mode": "0660"}
+    c.host_vars = {c.hosts[3]: {"raftd_learner": True}}
+    c.run()
+    c.await_members()
+    expect(c.hosts[0].modes("/run/raftd/raftd.sock") == ["raftd:raftd 660"], "the socket is closed to other users")
+
+
+def swap_voter(c: Controller) -> None:
+    c.host_vars = {c.hosts[0]: {"raftd_learner": True}, c.hosts[3]: {"raftd_learner": False}}
+    expect(c.run(*MEMBERS, "--check") > 0 and c.hosts[3].ctl("status")["role"] == "learner", "a check only foresees it")
+    c.run(*MEMBERS)
+    c.await_members()
+
+
+def renew(c: Controller) -> None:
+    """web2 gets another name. On web3, raftd does not run."""
+    def certificates() -> set[str]:
+        return {(host.root / "etc/raftd/tls/node.crt").read_text() for host in c.listed}
+
+    old, before = certificates(), c.processes()[:2]
+    c.host_vars[c.hosts[1]] = {"raftd_certificate_names": ["raftd.example.org"]}
+    c.hosts[2].run("systemctl", "stop", "raftd")
+    c.run(*MEMBERS, "-e", "raftd_renew_certificates=true")
+    expect(not old & certificates() and c.processes()[:2] == before, "all certificates are new, without a restart")
+    expect("raftd.example.org" in sh("openssl", "x509", "-text", "-in", c.hosts[1].root / "etc/raftd/tls/node.crt"),
+           "web2's certificate has the name")
+
+
+def in_maintenance(c: Controller) -> None:
+    """The other hosts get a setting that needs no restart."""
+    host = c.hosts[1]
+    host.shell("raftctl maintain && systemctl stop billing raftd")
+    c.settings["log"] = {"level": "warning"}
+    c.run(says="web2 is in maintenance")
+    expect([host.show("ActiveState", unit) for unit in ("raftd", "billing")] == ["inactive"] * 2, "web2 was started")
+    expect([x for x in c.listed if "warning" not in x.conf().read_text()] == [host], "only web2 lacks the setting")
+    host.shell("systemctl start raftd && raftctl wait --for has-leader --timeout 30s && raftctl undrain")
+    c.run()
+    expect(host.show("ActiveState", "billing") == "active" and "warning" in host.conf().read_text(), "web2 is back")
+
+
+def omitted(c: Controller) -> None:
+    """The inventory omits a voter that is turned off."""
+    c.hosts[2].end()
+    c.listed.remove(c.hosts[2])
+    expect(c.run(*MEMBERS, says="web3 stays a member") == 0, f"{c.log()}: a change")
+    expect(len(c.hosts[0].ctl("members")["members"]) == 4, "the run has removed a member")
+    c.run(*MEMBERS, "-e", "raftd_remove=web3", says="warning: .*failure")
+    expect(len(c.hosts[0].ctl("members")["members"]) == 3, "web3 is still a member")
+
+
 # ---- What a new user writes ----
 
 def addresses(c: Controller) -> None:
@@ -466,13 +525,22 @@ def two_checked(c: Controller) -> None:
 
 
 def manual(c: Controller) -> None:
-    """The inventory of docs/ansible.md, and then the other kinds of applications."""
-    c.inventory = re.findall(r"^```yaml\n(raftd:.*?)^```", (ROOT / "docs/ansible.md").read_text(), re.M | re.S)[0]
+    """The playbook, the inventory and the lock of the package's ansible.md, with stand-ins for the lock's units."""
+    c.inventory = c.from_manual("yaml", "raftd:")
     expect(len(c.inventory.splitlines()) <= 12, "that inventory has at most 12 lines")
+    (c.dir / "site.yml").write_text(c.from_manual("yaml", "- hosts:"))
     shutil.copy(c.program("billing", "1"), c.dir / "billing-1.0")
+    install_program(c, "postgresql")
+    for host in c.hosts:
+        (host.root / "usr/local/bin/pg_isready").symlink_to("/bin/true")
+        host.unit("backup.service", "[Service]\nExecStart=/bin/true\n")
+        host.unit("backup.timer", "[Timer]\nOnCalendar=yearly\n")
+    lock = textwrap.indent(c.from_manual("yaml", "raftd_locks:"), "    ")
+    c.inventory = c.inventory.replace("  vars:\n", f"  vars:\n{lock}")
     c.versions = {"billing": "1"}
     c.run()
     c.expect_rest()
+    await_address(c, "10.0.0.100", "postgresql")
 
 
 def other_kinds(c: Controller) -> None:
@@ -503,6 +571,7 @@ STORIES = {
     "upgrade": Story(3, [by_hand, unsupported_release, take_over, refusals, upgrade, allow, older_package]),
     "mistakes": Story(3, [billing, rename, one_of_three, lists, wrong_listen, host_off, missed, two_runs, lock_typo,
                           own_unit, slow_stop, third_voter, only_host]),
+    "operation": Story(4, [with_learner, swap_voter, renew, in_maintenance, omitted]),
     "addresses": Story(2, [addresses]),
     "two": Story(2, [two_hosts, two_checked]),
     "manual": Story(3, [manual, other_kinds])}
