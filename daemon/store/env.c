@@ -48,6 +48,13 @@ static int close_on_exec(MDB_env *mdb)
     return rc;
 }
 
+int store_env_begin_write(MDB_env *mdb, MDB_txn **txn)
+{
+    const int rc = mdb_reader_check(mdb, NULL);
+
+    return rc ? rc : mdb_txn_begin(mdb, NULL, 0, txn);
+}
+
 int store_env_end(MDB_txn **txn, int rc)
 {
     MDB_txn *taken = *txn;
@@ -130,8 +137,7 @@ static int configure_and_open(struct store_env *env, uint64_t map_size, unsigned
         env->page = stat.ms_psize;
     }
     if (rc == 0 && !(flags & MDB_NOLOCK)) {
-        int dead; /* readers that were killed would keep pages in use for ever */
-        rc = mdb_reader_check(mdb, &dead);
+        rc = mdb_reader_check(mdb, NULL); /* killed tools may have filled the table of readers */
     }
     if (rc == 0 && !(flags & MDB_NOLOCK)) {
         detach_lock_table(env, is_shared);

@@ -37,6 +37,9 @@ static inline int store_env_fd(const struct store_env *env) /* of its data.mdb; 
     return fd;
 }
 
+/* rc. Begins a write transaction. It first clears the readers of processes that have ended, such as an
+ * LMDB tool that was killed, because no page that was freed after their start could be reused. */
+int store_env_begin_write(MDB_env *mdb, MDB_txn **txn);
 /* rc. Commits if `rc` is 0, and aborts otherwise. Sets *txn to NULL, because LMDB frees the
  * transaction even if the commit fails. */
 int store_env_end(MDB_txn **txn, int rc);

@@ -71,7 +71,7 @@ static int raise_format(const struct store_env *env, MDB_txn *txn, uint32_t form
 static int write_checkpoint(const struct store_rows *r, const struct store_checkpoint *checkpoint)
 {
     MDB_txn *txn;
-    int rc = mdb_txn_begin(r->env->mdb, NULL, 0, &txn);
+    int rc = store_env_begin_write(r->env->mdb, &txn);
 
     if (rc != 0) {
         return rc;

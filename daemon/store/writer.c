@@ -43,7 +43,7 @@ int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
 static int write_commit(const struct store_env *env, MDB_dbi dbi, const struct store_commit *commit)
 {
     MDB_txn *txn;
-    int rc = mdb_txn_begin(env->mdb, NULL, 0, &txn);
+    int rc = store_env_begin_write(env->mdb, &txn);
 
     return rc ? rc : store_env_end(&txn, store_writer_put(env, txn, dbi, commit));
 }

@@ -1,10 +1,26 @@
 """The state on disk is written later than the log. After a restart, the log completes it."""
 import re
+import subprocess
+import sys
 
 import pytest
 from harness import EXIT_DATA, wait_until
 from journal_file import JOURNAL, LOG, STATE
-from offline import damage
+from offline import SMALL_LOG, damage
+
+# Keeps a read transaction open in each directory, as mdb_dump does while its output is blocked.
+LMDB_TOOL = """
+import ctypes, sys
+lmdb = ctypes.CDLL("liblmdb.so.0")
+RDONLY = 0x20000
+for path in sys.argv[1:]:
+    env, txn = ctypes.c_void_p(), ctypes.c_void_p()
+    assert lmdb.mdb_env_create(ctypes.byref(env)) == 0
+    assert lmdb.mdb_env_open(env, path.encode(), RDONLY, 0o600) == 0
+    assert lmdb.mdb_txn_begin(env, None, RDONLY, ctypes.byref(txn)) == 0
+print("reading", flush=True)
+sys.stdin.read()
+"""
 
 
 def began_with(node):
@@ -109,3 +125,20 @@ def test_such_a_log_is_refused_with_a_damaged_entry_too(trio):
     victim.start(wait=False)
     victim.wait_exit(10, expect=EXIT_DATA)
     assert "the log begins after that" not in victim.log_text()
+
+
+def test_the_files_do_not_grow_after_an_lmdb_tool_was_killed(make_cluster):
+    node = make_cluster(1, options=SMALL_LOG).formed()[1]
+    node.stop()
+    with subprocess.Popen([sys.executable, "-c", LMDB_TOOL, node.data / "log", node.data / "state"],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as tool:
+        assert tool.stdout.readline() == b"reading\n"
+        node.start()
+        tool.kill()
+    with node.batch() as batch:
+        for _ in range(20):
+            assert "revision" in batch.ask(f"put k {'v' * (1 << 20)}")
+            node.ok("backup", node.dir / "backup")  # it waits for a checkpoint
+            (node.dir / "backup").unlink()
+    sizes = {name: (node.data / name).stat().st_size for name in (LOG, STATE)}
+    assert max(sizes.values()) < 12 << 20, sizes
