@@ -34,7 +34,7 @@ enum {
     HEADER_SIZE = 16,
     NODE_HEADER_SIZE = 8,
     KEY_MAX = STORE_KEY_MAX,
-    DIRECT_BLOCK = 4096, /* O_DIRECT needs offsets, sizes and addresses that are multiples of it */
+    DIRECT_BLOCK = STORE_DIRECT_BLOCK,
     LEVELS_MAX = 32,
     DATABASES_MAX = 8,
     DATABASE_SIZE = 48,
@@ -181,7 +181,7 @@ static const char *read_at(struct walk *w, uint64_t offset, uint8_t *out, size_t
     const size_t before = offset % DIRECT_BLOCK;
     const size_t whole = (before + size + DIRECT_BLOCK - 1) / DIRECT_BLOCK * DIRECT_BLOCK;
     uint8_t *memory = mem_alloc(whole + DIRECT_BLOCK);
-    uint8_t *blocks = memory + (DIRECT_BLOCK - (uintptr_t)memory % DIRECT_BLOCK);
+    uint8_t *blocks = store_direct_align(memory);
     const char *why = read_some(w, offset - before, blocks, whole, before + size);
 
     if (!why) {

@@ -27,6 +27,15 @@ int store_pages_check(const char *path);
 uint64_t store_pages_last_commit(int fd);
 
 enum { STORE_KEY_MAX = 511 };
+enum {
+    STORE_DIRECT_BLOCK = 4096
+}; /* O_DIRECT needs offsets, sizes and addresses that are multiples of it */
+
+/* Returns an address for O_DIRECT within memory that has STORE_DIRECT_BLOCK spare bytes. */
+static inline uint8_t *store_direct_align(uint8_t *memory)
+{
+    return memory + (STORE_DIRECT_BLOCK - (uintptr_t)memory % STORE_DIRECT_BLOCK);
+}
 
 /* Returns NULL, or why the record is damaged. */
 typedef const char *store_record_check(void *arg, struct cursor key, struct cursor value);
@@ -41,7 +50,7 @@ struct store_part {  /* of a file that is checked piece by piece */
     /* Results: */
     bool is_last;
     uint64_t page; /* of the damage */
-    int error;     /* the errno of a read that has failed, which is no damage */
+    int error;     /* the errno of a read that has failed */
 };
 
 /* Checks the meta pages, the named records, the list of free pages, and the next part of the

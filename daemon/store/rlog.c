@@ -235,15 +235,14 @@ static int report_bad_entry(const struct store_reader *r, raft_index index, cons
     return -RD_ECORRUPT;
 }
 
-struct walk { /* state of a walk over the whole log */
-    raft_index next;
-    raft_term term; /* of the entry before */
-    uint64_t chain; /* of the entry before */
-    raft_term term_max;
-};
+struct store_walk store_walk_after(const struct raft_point *base, raft_term term_max)
+{
+    return (struct store_walk){
+        .next = base->index + 1, .term = base->term, .chain = base->chain, .term_max = term_max};
+}
 
 /* NULL, or why it is not the next entry of this log. */
-static const char *walk_on(struct walk *w, const struct raft_entry *entry)
+static const char *walk_on(struct store_walk *w, const struct raft_entry *entry)
 {
     if (entry->index != w->next) {
         return "the entry is missing";
@@ -254,25 +253,25 @@ static const char *walk_on(struct walk *w, const struct raft_entry *entry)
     if (entry->term > w->term_max) {
         return "its term is above the saved term";
     }
-    if (raft_chain_after(w->chain, entry) != entry->chain) {
+    if (!w->lacks_chain && raft_chain_after(w->chain, entry) != entry->chain) {
         return "its chain does not continue the entry before";
     }
     w->next++;
     w->term = entry->term;
     w->chain = entry->chain;
+    w->lacks_chain = false;
     return NULL;
 }
 
-/* NULL, or why the record at the cursor is not the next entry of this log. */
-static const char *walk_take(struct walk *w, const MDB_val *key, const MDB_val *value,
-                             struct raft_entry *out)
+const char *store_walk_take(struct store_walk *w, raft_index index, struct cursor record,
+                            struct raft_entry *out)
 {
     struct store_entry_view view;
 
-    if (index_of(key) != w->next) {
+    if (index != w->next) {
         return "the entry is missing";
     }
-    const char *why = store_record_get_entry(w->next, value->mv_data, value->mv_size, &view);
+    const char *why = store_record_get_entry(index, record.data, record.left, &view);
     if (why) {
         return why;
     }
@@ -284,22 +283,32 @@ static const char *walk_take(struct walk *w, const MDB_val *key, const MDB_val *
     return why;
 }
 
-/* Entries that were applied and are in the state on disk are not needed any more. */
-static int bad_entry(const struct store_reader *r, const struct store_trust *trust,
-                     raft_index index, const char *why)
+bool store_rlog_can_drop(const struct raft_point *applied, raft_index index)
 {
-    if (!trust->applied || index > trust->applied->index) {
-        return report_bad_entry(r, index, why);
-    }
+    return applied && index <= applied->index;
+}
+
+void store_rlog_report_drop(const char *path, const struct store_bad_entry *bad)
+{
     log_warning("store",
                 "a log entry cannot be trusted, but the state on disk has it: the log begins after "
                 "that from now on",
-                LOG_STR("path", r->env->path), LOG_U64("index", index), LOG_STR("reason", why),
-                LOG_U64("first", trust->applied->index + 1), LOG_STR("do", "check the disk"));
+                LOG_STR("path", path), LOG_U64("index", bad->index), LOG_STR("reason", bad->why),
+                LOG_U64("first", bad->applied + 1), LOG_STR("do", "check the disk"));
+}
+
+static int bad_entry(const struct store_reader *r, const struct store_trust *trust,
+                     raft_index index, const char *why)
+{
+    if (!store_rlog_can_drop(trust->applied, index)) {
+        return report_bad_entry(r, index, why);
+    }
+    store_rlog_report_drop(r->env->path,
+                           &(struct store_bad_entry){index, why, trust->applied->index});
     return 1;
 }
 
-static int verify_all(struct store_reader *r, const struct store_trust *trust, struct walk *w,
+static int verify_all(struct store_reader *r, const struct store_trust *trust, struct store_walk *w,
                       store_entry_cb *cb, void *arg)
 {
     MDB_val key;
@@ -313,7 +322,8 @@ static int verify_all(struct store_reader *r, const struct store_trust *trust, s
     for (; rc == 0 && w->next != trust->tail.first;
          rc = mdb_cursor_get(r->cursor, &key, &value, MDB_NEXT)) {
         struct raft_entry entry;
-        const char *why = walk_take(w, &key, &value, &entry);
+        const char *why =
+            store_walk_take(w, index_of(&key), cursor_over(value.mv_data, value.mv_size), &entry);
         if (why) {
             return bad_entry(r, trust, w->next, why);
         }
@@ -336,10 +346,7 @@ static int verify_all(struct store_reader *r, const struct store_trust *trust, s
 int store_rlog_verify(struct store_reader *r, const struct store_trust *trust, store_entry_cb *cb,
                       void *arg)
 {
-    struct walk walk = {.next = trust->base->index + 1,
-                        .term = trust->base->term,
-                        .chain = trust->base->chain,
-                        .term_max = trust->term_max};
+    struct store_walk walk = store_walk_after(trust->base, trust->term_max);
     int rc = store_reader_begin(r);
 
     if (rc != 0) {

@@ -34,6 +34,27 @@ void store_reader_close(struct store_reader *r);
 int store_reader_begin(struct store_reader *r); /* rc: sees everything committed so far */
 void store_reader_end(struct store_reader *r);
 
+/* ---- The rules for damaged entries, which the start and the scrub share. Any thread ---- */
+
+struct store_walk { /* verifies consecutive entries */
+    raft_index next;
+    raft_term term;   /* of the entry before */
+    uint64_t chain;   /* of the entry before */
+    bool lacks_chain; /* the entry before was not read, so the next chain value is not compared */
+    raft_term term_max;
+};
+
+struct store_walk store_walk_after(const struct raft_point *base, raft_term term_max);
+/* Returns why the record with the key `index` is not the next entry of the log. Otherwise it returns
+ * NULL and advances, and the caller gets a reference to the entry's data. */
+const char *store_walk_take(struct store_walk *w, raft_index index, struct cursor record,
+                            struct raft_entry *out);
+
+/* Returns true if the state on disk, which is as of `applied`, contains this entry. The log is then
+ * repaired by letting it begin after `applied`. NULL: there is no such state. */
+bool store_rlog_can_drop(const struct raft_point *applied, raft_index index);
+void store_rlog_report_drop(const char *path, const struct store_bad_entry *bad);
+
 struct store_trust { /* what a log is verified against */
     const struct raft_point *base;
     raft_term term_max; /* the saved term: no entry may have a later one */

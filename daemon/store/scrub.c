@@ -4,8 +4,12 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/fd.h"
+#include "base/mem.h"
+#include "base/minmax.h"
+#include "store/journal.h"
 #include "store/presence.h"
 
 enum {
@@ -14,6 +18,10 @@ enum {
     FAILURES_FOR_DAMAGE = 5,
 };
 
+static const char *const FILE_NAMES[] = {[STORE_SCRUB_JOURNAL] = STORE_JOURNAL_NAME,
+                                         [STORE_SCRUB_LOG] = STORE_LOG_FILE,
+                                         [STORE_SCRUB_STATE] = STORE_STATE_FILE};
+
 /* ---- Records ---- */
 
 static bool is_named(struct cursor name, const char *text)
@@ -21,36 +29,62 @@ static bool is_named(struct cursor name, const char *text)
     return name.left == strlen(text) && memcmp(name.data, text, name.left) == 0;
 }
 
+/* The log may be trimmed between two steps. */
+static const char *skip_trimmed(struct store_scrub *s, struct cursor record)
+{
+    struct raft_point base = {0};
+    const char *why = store_record_get_base(record.data, record.left, &base);
+
+    if (!why && base.index + 1 >= s->walk.next) {
+        s->walk = store_walk_after(&base, s->walk.term_max);
+    }
+    raft_point_done(&base);
+    return why;
+}
+
 static const char *check_named(void *scrub, struct cursor name, struct cursor value)
 {
     struct store_scrub *s = scrub;
     const char *why = store_record_check_named(name, value);
 
-    s->has_database |= is_named(name, s->is_at_state ? STORE_NAME_ROWS : STORE_NAME_LOG);
+    s->has_database |=
+        is_named(name, s->file == STORE_SCRUB_STATE ? STORE_NAME_ROWS : STORE_NAME_LOG);
     if (!why && is_named(name, STORE_NAME_MARK)) {
         why = store_record_get_mark(value.data, value.left, &s->mark);
         blob_unref(s->mark.at.membership);
         s->mark.at.membership = NULL;
     }
+    if (!why && is_named(name, STORE_NAME_BASE)) {
+        why = skip_trimmed(s, value);
+    }
     return why;
 }
 
-/* The log may be trimmed between two steps, so only one step can see a gap. */
+/* Continues after an entry whose term and chain value are not known. */
+static void resume_walk(struct store_scrub *s, raft_index after)
+{
+    s->walk = (struct store_walk){.next = after + 1, .lacks_chain = true, .term_max = UINT64_MAX};
+}
+
+/* A damaged entry does not end the step, because the state may contain it, but not a later one. */
 static const char *check_entry(void *scrub, struct cursor key, struct cursor value)
 {
     struct store_scrub *s = scrub;
-    struct store_entry_view entry;
+    struct raft_entry entry;
     raft_index index;
 
     if (key.left != sizeof index) {
         return "a key has an impossible size";
     }
     memcpy(&index, key.data, sizeof index);
-    const char *why = s->previous && index != s->previous + 1
-                          ? "an entry is missing"
-                          : store_record_get_entry(index, value.data, value.left, &entry);
-    s->previous = index;
-    return why;
+    const char *why = store_walk_take(&s->walk, index, value, &entry);
+    if (why) {
+        s->suspect = (struct store_bad_entry){.index = max_u64(index, s->walk.next), .why = why};
+        resume_walk(s, s->suspect.index);
+    } else {
+        blob_unref(entry.data);
+    }
+    return NULL;
 }
 
 static const char *count_row(void *scrub, struct cursor name, struct cursor value)
@@ -63,22 +97,21 @@ static const char *count_row(void *scrub, struct cursor name, struct cursor valu
 
 /* ---- One step in one file ---- */
 
-/* Opens the file that LMDB has open. Returns -errno if it cannot. A file system without O_DIRECT,
- * such as ramfs, has no disk below its cache. */
-static int open_direct(const struct store_env *env)
+/* Opens the current file, which raftd has open as `open_fd`. Returns -errno if it cannot. A file
+ * system without O_DIRECT, such as ramfs, has no disk below its cache. */
+static int open_direct(const struct store_scrub *s, int open_fd)
 {
     struct buf path = BUF_INIT;
     struct stat ours, theirs;
 
-    buf_printf(&path, "%s/data.mdb", env->path);
+    buf_printf(&path, "%s/%s", s->files->dir.path, FILE_NAMES[s->file]);
     int fd = open(buf_str(&path), O_RDONLY | O_CLOEXEC);
     const int error = errno;
     buf_done(&path);
     if (fd < 0) {
         return -error;
     }
-    if (fstat(fd, &ours) || fstat(store_env_fd(env), &theirs) ||
-        !store_is_same_file(&ours, &theirs)) {
+    if (fstat(fd, &ours) || fstat(open_fd, &theirs) || !store_is_same_file(&ours, &theirs)) {
         fd_close(fd);
         return -ESTALE;
     }
@@ -89,11 +122,10 @@ static int open_direct(const struct store_env *env)
 /* Returns NULL, or the damage. The transaction keeps later commits from reusing the pages. */
 static const char *read_part(struct store_scrub *s, const struct store_env *env)
 {
-    const int fd = open_direct(env);
+    const int fd = open_direct(s, store_env_fd(env));
     const char *why = NULL;
     MDB_txn *txn;
 
-    s->previous = 0;
     s->has_database = false;
     s->mark = (struct store_mark){0};
     s->part.error = fd < 0 ? -fd : mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
@@ -108,21 +140,77 @@ static const char *read_part(struct store_scrub *s, const struct store_env *env)
     return why || s->has_database ? why : "its database is missing";
 }
 
-/* Reads the next part of the current file. True: it was the last one, or `out` has a finding. */
-static bool step_in(struct store_scrub *s, const struct store_env *env, struct store_finding *out)
+/* Returns true for the errors with which a disk or a file system reports data that it cannot return:
+ * a bad sector, or a wrong checksum of its own. Others, such as EMFILE, say nothing about the data. */
+static bool is_read_error(int error)
 {
-    const char *name = s->is_at_state ? STORE_STATE_FILE : STORE_LOG_FILE;
-    const char *why = read_part(s, env);
+    return error == EIO || error == ENODATA || error == EILSEQ || error == EBADMSG ||
+           error == EUCLEAN;
+}
 
-    s->failures = why ? s->failures + 1 : 0;
-    if (s->part.error) {
-        store_finding_add_error(out, s->files->dir.path, name, s->part.error);
-    } else if (s->failures == FAILURES_FOR_DAMAGE) {
-        store_finding_add(out, s->is_at_state ? STORE_STATE_DAMAGED : STORE_LOG_DAMAGED,
-                          s->files->dir.path, name, "is damaged at page %" PRIu64 ": %s",
+/* Takes the result of reading a part: NULL, or why that has failed. True: the part was the last one of
+ * its file, or `out` has a final finding. */
+static bool judge_part(struct store_scrub *s, const char *why, struct store_finding *out)
+{
+    const char *name = FILE_NAMES[s->file];
+    const enum store_verdict damaged =
+        s->file == STORE_SCRUB_STATE ? STORE_STATE_DAMAGED : STORE_LOG_DAMAGED;
+    const char *directory = s->files->dir.path;
+    const int error = s->part.error;
+
+    s->failures = why || error ? s->failures + 1 : 0;
+    if (error && (!is_read_error(error) || s->failures < FAILURES_FOR_DAMAGE)) {
+        store_finding_add_error(out, directory, name, error);
+        return !is_read_error(error);
+    }
+    if (s->failures < FAILURES_FOR_DAMAGE) {
+        return !why && s->part.is_last;
+    }
+    if (error) {
+        store_finding_add(out, damaged, directory, name, "is damaged: %d reads in a row failed: %s",
+                          FAILURES_FOR_DAMAGE, mdb_strerror(error));
+    } else {
+        store_finding_add(out, damaged, directory, name, "is damaged at page %" PRIu64 ": %s",
                           s->part.page, why);
     }
-    return out->verdict || (!why && (s->part.is_last || s->previous >= s->last));
+    return true;
+}
+
+/* ---- The log ---- */
+
+/* The entries that the last step has read may have been replaced since, so only their indexes count. */
+static bool step_in_log(struct store_scrub *s, struct store_finding *out)
+{
+    const struct store_part before = s->part;
+    raft_index passed = 0;
+
+    memcpy(&passed, before.key, before.key_size);
+    resume_walk(s, passed);
+    s->suspect = (struct store_bad_entry){0};
+    const bool is_over = judge_part(s, read_part(s, &s->files->log), out);
+    if (is_over && out->verdict) {
+        return true;
+    }
+    if (s->suspect.index && ++s->rereads < FAILURES_FOR_DAMAGE) {
+        s->part = before;
+        return false;
+    }
+    s->rereads = 0;
+    s->bad = s->suspect.index ? s->suspect : s->bad;
+    return is_over || (!s->failures && s->walk.next > s->last);
+}
+
+/* Call this when the state has been read. If that has failed, the next scrub decides. */
+static void judge_bad_entry(struct store_scrub *s, struct store_finding *out)
+{
+    const struct raft_point *applied = out->verdict == STORE_SOUND ? &s->mark.at : NULL;
+
+    s->bad.applied = s->mark.at.index;
+    if (out->verdict != STORE_UNCHECKED && !store_rlog_can_drop(applied, s->bad.index)) {
+        store_finding_add(out, STORE_LOG_DAMAGED, s->files->dir.path, STORE_LOG_FILE,
+                          "is damaged at entry %" PRIu64 ", which state/ cannot replace: %s",
+                          s->bad.index, s->bad.why);
+    }
 }
 
 /* ---- The state. These hold the mutex of the rows ---- */
@@ -155,7 +243,7 @@ static bool step_in_state(struct store_scrub *s, struct store_finding *out)
     if (!s->tally.audit || s->tally.is_void) {
         begin_count(s);
     }
-    if (!step_in(s, &s->files->state, out)) {
+    if (!judge_part(s, read_part(s, &s->files->state), out)) {
         return false;
     }
     if (!out->verdict && !rows_match(s)) {
@@ -165,30 +253,73 @@ static bool step_in_state(struct store_scrub *s, struct store_finding *out)
     return true;
 }
 
+/* ---- The journal. It has at most 16 MiB, and takes one step ---- */
+
+/* Returns 0, or an errno. A read may be short because it has met a bad block. */
+static int read_to_end(int fd)
+{
+    uint8_t *memory = mem_alloc(STEP_BYTES + STORE_DIRECT_BLOCK);
+    ssize_t size = 1;
+
+    for (off_t at = 0; size > 0; at += size) {
+        size = pread(fd, store_direct_align(memory), STEP_BYTES, at);
+    }
+    const int error = size < 0 ? errno : 0;
+    mem_free(memory);
+    return error;
+}
+
+static bool step_in_journal(struct store_scrub *s, struct store_finding *out)
+{
+    const int fd = open_direct(s, s->journal_fd);
+
+    s->part = (struct store_part){.is_last = true, .error = fd < 0 ? -fd : read_to_end(fd)};
+    if (fd >= 0) {
+        fd_close(fd);
+    }
+    return judge_part(s, NULL, out);
+}
+
 /* ---- The whole ---- */
 
-void store_scrub_init(struct store_scrub *s, const struct store_files *files,
+void store_scrub_init(struct store_scrub *s, const struct store_files *files, int journal_fd,
                       struct store_rows *rows, const struct store_auditor *auditor, raft_index last)
 {
     *s = (struct store_scrub){
         .files = files,
+        .journal_fd = journal_fd,
         .rows = rows,
         .auditor = auditor,
         .last = last ? last : 1,
         .part = {.bytes = STEP_BYTES, .named = check_named, .record = check_entry, .arg = s}};
 }
 
-bool store_scrub_run(struct store_scrub *s, struct store_finding *out)
+/* Returns true if the current file is finished. */
+static bool step(struct store_scrub *s, struct store_finding *out)
 {
-    *out = (struct store_finding){0};
-    if (!s->is_at_state) {
-        s->is_at_state = step_in(s, &s->files->log, out);
-        return out->verdict != STORE_SOUND;
+    if (s->file != STORE_SCRUB_STATE) {
+        return s->file == STORE_SCRUB_LOG ? step_in_log(s, out) : step_in_journal(s, out);
     }
     (void)pthread_mutex_lock(&s->rows->turns);
     const bool is_over = step_in_state(s, out);
     (void)pthread_mutex_unlock(&s->rows->turns);
+    if (is_over && s->bad.index) {
+        judge_bad_entry(s, out);
+    }
     return is_over;
+}
+
+bool store_scrub_run(struct store_scrub *s, struct store_finding *out)
+{
+    *out = (struct store_finding){0};
+    if (!step(s, out)) {
+        return false;
+    }
+    if (out->verdict || s->file == (s->journal_fd < 0 ? STORE_SCRUB_STATE : STORE_SCRUB_JOURNAL)) {
+        return true;
+    }
+    s->file++;
+    return false;
 }
 
 void store_scrub_done(struct store_scrub *s)

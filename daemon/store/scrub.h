@@ -7,7 +7,11 @@
  * A log entry has its own checksum, but the rows only have one digest. So a checkpoint that changes
  * a row behind the scrub corrects its count (row.h), and checkpoints take turns with its steps.
  *
- * The journal is not read. LMDB has each of its batches after about a second.
+ * Entries are verified by the rules of the start (rlog.h). A damaged one is judged last, because
+ * only a state that has passed the scrub can replace it.
+ *
+ * The journal only has to be readable, because a start reads all of it. Its content is not verified:
+ * LMDB has each of its batches after about a second.
  *
  * Threads: any, one at a time. */
 #ifndef RAFTD_STORE_SCRUB_H
@@ -15,24 +19,31 @@
 
 #include "store/files.h"
 #include "store/pages.h"
+#include "store/rlog.h"
 #include "store/rows.h"
+
+enum store_scrub_file { STORE_SCRUB_LOG, STORE_SCRUB_STATE, STORE_SCRUB_JOURNAL };
 
 struct store_scrub {
     const struct store_files *files;
     struct store_rows *rows;
     const struct store_auditor *auditor;
     raft_index last; /* later entries were written after the scrub began */
-    bool is_at_state;
-    struct store_part part; /* of the current file */
-    uint32_t failures;      /* steps in a row that have met damage */
+    int journal_fd;  /* -1: there is no journal */
+    enum store_scrub_file file;
+    struct store_part part;     /* of the current file */
+    uint32_t failures;          /* steps in a row that have met damage or a read error */
+    uint32_t rereads;           /* of the current part, because it has a damaged entry */
+    struct store_bad_entry bad; /* the last damaged entry so far */
     struct store_tally tally;
     /* Of the current step: */
-    raft_index previous; /* the entry before; 0: none */
+    struct store_walk walk;
+    struct store_bad_entry suspect; /* becomes `bad` if each reread finds one */
     bool has_database;
     struct store_mark mark; /* without its membership */
 };
 
-void store_scrub_init(struct store_scrub *s, const struct store_files *files,
+void store_scrub_init(struct store_scrub *s, const struct store_files *files, int journal_fd,
                       struct store_rows *rows, const struct store_auditor *auditor,
                       raft_index last);
 /* As store_scrub_step() in store.h. */

@@ -283,12 +283,25 @@ struct store_finding store_look(struct store *s)
 
 void store_scrub_begin(struct store *s, const struct store_auditor *auditor)
 {
-    store_scrub_init(&s->scrub, &s->files, &s->rows, auditor, s->committer.shape.last);
+    store_scrub_init(&s->scrub, &s->files, s->committer.journal.fd, &s->rows, auditor,
+                     s->committer.shape.last);
 }
 
 bool store_scrub_step(struct store *s, struct store_finding *out)
 {
     return store_scrub_run(&s->scrub, out);
+}
+
+/* A trim reaches LMDB a second after its batch, so a scrub may meet an entry that is already trimmed. */
+raft_index store_scrub_entry_to_drop(struct store *s)
+{
+    const struct store_bad_entry *bad = &s->scrub.bad;
+
+    if (bad->index <= s->committer.shape.base) {
+        return 0;
+    }
+    store_rlog_report_drop(s->files.log.path, bad);
+    return bad->index;
 }
 
 uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,

@@ -207,8 +207,20 @@ struct store_auditor { /* knows what rows mean. Any thread may call it, one at a
 
 /* Prepares a read of all files (scrub.h), on the loop thread. An earlier one must be over. */
 void store_scrub_begin(struct store *s, const struct store_auditor *auditor);
-/* Reads the next part. True: the scrub is over, and `out` has its result. */
+/* Reads the next part. True: the scrub is over, and `out` has its result. False with STORE_UNCHECKED:
+ * a read has failed, and the next step repeats it, so give the disk some time. */
 bool store_scrub_step(struct store *s, struct store_finding *out);
+
+struct store_bad_entry {
+    raft_index index; /* 0: none */
+    const char *why;
+    raft_index applied; /* the state on disk contains the entries up to this one */
+};
+
+/* Call this on the loop thread after a scrub that ended with STORE_SOUND. If the log has damaged entries
+ * that the state on disk contains, it logs one warning and returns the last of them, which the caller
+ * has to trim. Otherwise it returns 0. */
+raft_index store_scrub_entry_to_drop(struct store *s);
 
 /* ---- Space on the file system ---- */
 

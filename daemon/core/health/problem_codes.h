@@ -132,8 +132,8 @@
       "The files of a running member were deleted, moved, replaced or cut short.", \
       "Do not restart raftd on NAME yet. If the files were only moved or hidden, put them back. Otherwise run raftctl backup FILE, on the leader if there is one. Then rebuild NAME, or restore that backup if no majority has its files: see \"Lost or damaged files\" in man raftd-recovery.") \
     X(FILES_DAMAGED, "files_damaged", MEMBER, CRITICAL, 0, PROBLEM_DEGRADES, \
-      "The disk of a member has returned a wrong page or checksum for its log or its state.", \
-      "Check the disk of NAME, and rebuild that member: a restart does not help. If it is the only voter, first run raftctl backup FILE, and restore that: see \"Lost or damaged files\" in man raftd-recovery.") \
+      "The disk of a member has returned wrong data or repeated read errors for its log or its state.", \
+      "Do not restart raftd on NAME, because it may not start again. Check its disk, and rebuild that member. If no majority has intact files, first run raftctl backup FILE, and restore that: see \"Lost or damaged files\" in man raftd-recovery.") \
     X(FILES_UNCHECKED, "files_unchecked", MEMBER, WARNING, 5, 0, \
       "A member could not check its files, or not in time.", \
       "Check the disk of NAME, its kernel log, and the permissions of data_dir. This warning ends with the next check that succeeds.") \

@@ -47,6 +47,12 @@ void raft_trim(struct raft *r, raft_index index)
     r->trim_to = max_u64(index, r->trim_to);
 }
 
+void raft_trim_at_once(struct raft *r, raft_index index)
+{
+    raft_trim(r, index);
+    r->trim_least = max_u64(index, r->trim_least);
+}
+
 bool compaction_save_wanted(const struct raft *r)
 {
     return r->base_reset || r->trim_to > r->log.base.index;
@@ -54,8 +60,8 @@ bool compaction_save_wanted(const struct raft *r)
 
 static void trim(struct raft *r)
 {
-    raft_index left = r->trim_to - r->log.base.index;
-    raft_index to = left < TRIM_ENTRIES_MAX ? r->trim_to : r->log.base.index + TRIM_ENTRIES_MAX;
+    const raft_index step = min_u64(r->trim_to, r->log.base.index + TRIM_ENTRIES_MAX);
+    const raft_index to = max_u64(step, r->trim_least);
     struct raft_point base;
 
     raft_point_get(r, to, &base);

@@ -274,6 +274,8 @@ uint32_t raft_entries(struct raft *r, raft_index first, uint32_t count_max, uint
 /* The entries up to `index` are committed, and durable in the log and in the state. The log may
  * forget them; the next saves do so, a limited number each. */
 void raft_trim(struct raft *r, raft_index index);
+/* The same in one save. Each save loads the entry at which it stops, and an earlier one may be damaged. */
+void raft_trim_at_once(struct raft *r, raft_index index);
 
 /* The point at `index`, with the membership there (trap 4). The entry must be committed, and in
  * the log or its base (asserted). May load an entry. */

@@ -22,6 +22,7 @@ enum {
     SUSPECT_EVERY_MS = 10 * 60000, /* a receiver with a full disk refuses each snapshot */
     PAUSE_TIMES = 29,              /* a pause lasts so many times as long as its step */
     PAUSE_MS_MAX = 5000,
+    REREAD_MS = 1000, /* after a read error, so that a short outage of the disk is no damage */
 };
 
 /* ---- The errands ---- */
@@ -184,8 +185,11 @@ static void end_scrub(struct server *s)
     f->scrub.found = *found;
     f->scrub_at = has_failed ? s->now + min_u64(SCRUB_AGAIN_MS, f->scrub_every_ms)
                              : f->scrub_began + f->scrub_every_ms;
+    const raft_index to_drop = found->verdict ? 0 : store_scrub_entry_to_drop(s->store);
     if (!has_failed && found->verdict > f->damage.verdict) {
         f->damage = *found;
+    } else if (to_drop) {
+        node_drop_damaged(s->node, to_drop);
     } else if (!found->verdict) {
         log_info("store", "read the log and the state from the disk: they are sound",
                  LOG_U64("took_ms", s->now - f->scrub_began));
@@ -200,6 +204,8 @@ static void take_step(struct server *s)
     f->scrub.at = s->now + min_u64(pause_us / 1000 + 1, PAUSE_MS_MAX);
     if (f->scrub.job.is_over) {
         end_scrub(s);
+    } else if (f->scrub.job.found.verdict == STORE_UNCHECKED) {
+        f->scrub.at = s->now + min_u64(REREAD_MS, f->scrub_every_ms);
     }
 }
 

@@ -19,6 +19,7 @@ from small_disk import put_data_on
 
 AT_ONCE = {"RAFTD_TEST_SCRUB_MS": "200"}
 SOUND = "they are sound"
+DROPPED = "cannot be trusted, but the state on disk has it"
 NEEDLE = b"a value that the disk will damage"
 SAVE, = blocks("Lost or damaged files")
 RESTORE = [STOP[0], *blocks("Restore from a backup")[:2]]
@@ -41,8 +42,11 @@ def scrubbing(cluster):
 def await_scrubs(node, count=2):
     """The second one has begun after this call."""
     mark = node.log_mark()
-    wait_until(lambda: node.logged_since(mark).count(SOUND) >= count or codes(node), 120, "raftd reads its files")
-    assert not [code for code in codes(node) if code.startswith("files_")], node.status()["problems"]
+
+    def findings():
+        return [code for code in codes(node) if code.startswith("files_")]
+    wait_until(lambda: node.logged_since(mark).count(SOUND) >= count or findings(), 120, "raftd reads its files")
+    assert not findings(), node.status()["problems"]
 
 
 def flip(file, needle=NEEDLE):
@@ -272,9 +276,11 @@ def test_a_member_with_a_damaged_log_acknowledges_nothing(make_cluster):
     cluster = scrubbing(make_cluster(3))
     damaged = cluster.leader()
     done = put_needle(damaged)
+    flip(damaged.data / "state/data.mdb")  # so the state cannot replace the entry
     flip(damaged.data / "log/data.mdb")
     others = cluster.others(damaged)
-    assert "log/data.mdb" in await_problem(others[0], "files_damaged", f"n{damaged.id}")["summary"]
+    wait_until(lambda: "log/data.mdb" in await_problem(others[0], "files_damaged", f"n{damaged.id}")["summary"], 20,
+               "the problem names the log")
     leader = cluster.leader(others)
     spare, = cluster.others(damaged, leader)
     spare.pause()
@@ -286,6 +292,54 @@ def test_a_member_with_a_damaged_log_acknowledges_nothing(make_cluster):
     assert data_of(damaged).items() >= done.items()
 
 
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_damaged_entry_that_the_state_contains_stops_no_write(make_cluster, role):
+    cluster = scrubbing(make_cluster(3, options=CALM))
+    leader = cluster.leader()
+    follower, down = cluster.others(leader)
+    damaged = leader if role == "leader" else follower
+    down.kill()
+    done = put_needle(leader)
+    flip(damaged.data / "log/data.mdb")
+    wait_until(lambda: DROPPED in damaged.log_text() or "files_damaged" in codes(damaged), 20, "the scrub finds it")
+    done |= write(leader, 5, "a")
+    await_scrubs(damaged)
+    assert damaged.status()["first_index"] > 1
+    assert data_of(down.start()) == done
+    damaged.stop()
+    assert data_of(damaged.start()) == done and damaged.log_text().count(DROPPED) == 1
+
+
+def assert_maintain_refuses(node, words):
+    command = maintain(node, "--wait-timeout", "0", "--", "touch", node.dir / "ran").says(words)
+    assert command.process.wait(60) != 0 and not (node.dir / "ran").exists()
+
+
+@needs_strace
+@pytest.mark.problem("files_damaged")
+@pytest.mark.parametrize("name", ["log/journal", "log/data.mdb", "state/data.mdb"])
+def test_a_read_error_is_damage_if_it_repeats(make_cluster, name):
+    node = scrubbing(make_cluster(1, options=CALM))[1]
+    put_needle(node)
+    with Attached(node, "pread64:error=EIO:when=1..2", paths=[node.data / name]):  # each scrub has a new thread
+        await_scrubs(node)
+    with Attached(node, "pread64:error=EIO", paths=[node.data / name]):
+        summary = await_problem(node, "files_damaged", "n1", "critical")["summary"]
+    assert name in summary and "Input/output error" in summary
+
+
+@pytest.mark.parametrize("small_disks", ["btrfs"], indirect=True)
+def test_maintain_refuses_after_a_bit_has_flipped_below_btrfs(small_disks, make_cluster):
+    disk, = small_disks(1)
+    cluster = make_cluster(3, options=CALM)
+    node = put_data_on(cluster[1], disk)
+    scrubbing(cluster)
+    put_needle(node)
+    flip(disk.at.parent / "image", b"kneedle")
+    assert "Input/output error" in await_problem(node, "files_damaged", "n1")["summary"]
+    assert_maintain_refuses(node, "rebuild")
+
+
 def test_maintain_does_not_count_on_the_restart_of_a_damaged_member(make_cluster):
     cluster = scrubbing(make_cluster(3, options=CALM))
     damaged, other = cluster.others(cluster.leader())
@@ -293,8 +347,7 @@ def test_maintain_does_not_count_on_the_restart_of_a_damaged_member(make_cluster
     flip(damaged.data / "state/data.mdb")
     for node, words in ((damaged, "rebuild"), (other, "the quorum needs")):
         await_problem(node, "files_damaged", f"n{damaged.id}")
-        command = maintain(node, "--wait-timeout", "0", "--", "touch", node.dir / "ran").says(words)
-        assert command.process.wait(60) != 0 and not (node.dir / "ran").exists()
+        assert_maintain_refuses(node, words)
 
 
 # ---- No proof, and no alarm ----

@@ -236,6 +236,45 @@ static void each_kind_of_damage_has_its_verdict(void **state)
     assert_int_equal(scrub(), STORE_SOUND);
 }
 
+/* Changes a byte in the payload of this entry, which has to be a small one. */
+static void damage_entry(raft_index index)
+{
+    struct raft_entry entry;
+
+    assert_int_equal(store_load(t.store, index, 1, 0, &entry), 1);
+    flip("log/data.mdb", find("log/data.mdb", entry.data->data, entry.data->size), 0);
+    blob_unref(entry.data);
+}
+
+static void checkpoint_at(raft_index index)
+{
+    t.index = index - 1;
+    checkpoint(3, false);
+}
+
+static void damaged_entries_are_dropped_only_if_the_state_has_them_all(void **state)
+{
+    (void)state;
+    checkpoint_at(200);
+    damage_entry(11);
+    assert_int_equal(scrub(), STORE_SOUND);
+    assert_int_equal(store_scrub_entry_to_drop(t.store), 11);
+    damage_entry(201);
+    assert_int_equal(scrub(), STORE_LOG_DAMAGED);
+    checkpoint_at(201);
+    assert_int_equal(scrub(), STORE_SOUND);
+    assert_int_equal(store_scrub_entry_to_drop(t.store), 201);
+}
+
+static void a_damaged_state_replaces_no_entry(void **state)
+{
+    (void)state;
+    t.digest++;
+    checkpoint_at(200);
+    damage_entry(11);
+    assert_int_equal(scrub(), STORE_LOG_DAMAGED);
+}
+
 /* Many flips hit free pages or the gaps in a page. */
 static void no_flip_ends_the_process(void **state)
 {
@@ -340,6 +379,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         store_test(a_scrub_follows_the_checkpoints_between_its_steps),
         store_test(each_kind_of_damage_has_its_verdict),
+        store_test(damaged_entries_are_dropped_only_if_the_state_has_them_all),
+        store_test(a_damaged_state_replaces_no_entry),
         store_test(no_flip_ends_the_process),
         store_test(a_file_is_lost_while_its_name_leads_elsewhere),
         store_test(a_look_that_fails_finds_no_loss),

@@ -125,6 +125,34 @@ static bool is_spare(const struct node *n, const struct node_segment *oldest)
             !waits_for_member(n, oldest));
 }
 
+static void drop_oldest(struct trim *t)
+{
+    drop(t, 0);
+    t->head = (t->head + 1) & (t->capacity - 1);
+    t->count--;
+}
+
+void node_drop_damaged(struct node *n, raft_index index)
+{
+    n->trim.damaged = max_u64(index, n->trim.damaged);
+}
+
+static void trim_damaged(struct node *n)
+{
+    struct trim *t = &n->trim;
+    const struct raft_view view = view_of(n);
+    const raft_index to = n->checkpoint.index;
+
+    if (to < t->damaged || to > min_u64(view.commit, view.saved)) {
+        return;
+    }
+    while (t->count > 0 && segment_at(t, 0)->last <= to) {
+        drop_oldest(t);
+    }
+    t->damaged = 0;
+    raft_trim_at_once(n->raft, to);
+}
+
 void trim_turn(struct node *n)
 {
     struct trim *t = &n->trim;
@@ -137,12 +165,13 @@ void trim_turn(struct node *n)
             break;
         }
         to = s->last;
-        drop(t, 0);
-        t->head = (t->head + 1) & (t->capacity - 1);
-        t->count--;
+        drop_oldest(t);
     }
     if (to) {
         raft_trim(n->raft, to);
+    }
+    if (t->damaged) {
+        trim_damaged(n);
     }
 }
 

@@ -15,6 +15,7 @@ struct trim {
     struct node_segment *segments; /* a ring, oldest first */
     uint32_t head, count, capacity;
     uint64_t entries, bytes; /* of all segments */
+    raft_index damaged;      /* see node_drop_damaged(); 0: none */
 };
 
 void trim_count(struct node *n, const struct raft_entry *e); /* the entry was applied */

@@ -76,6 +76,31 @@ static void entries_that_are_not_checkpointed_stay(void **state)
     rig_done(&g);
 }
 
+static void a_damaged_entry_is_dropped_once_it_is_checkpointed(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_keep(1000000, 1 << 30, 1 << 30, 1000);
+    rig_grow(&g, 1, 1);
+    for (int i = 0; i < 5; i++) { /* more entries than an ordinary trim deletes in one batch */
+        write_some(&g, 500, 10);
+        rig_forget_answers(&g);
+    }
+    node_drop_damaged(g.nodes[1], 2000);
+    write_some(&g, 1, 10);
+    assert_int_equal(rig_view(&g, 1).base, 0);
+    g.checkpoints = true;
+    while (rig_view(&g, 1).base == 0 && g.now < 1000000) {
+        rig_run(&g, 1);
+    }
+    assert_true(rig_view(&g, 1).base > 2500);
+    assert_int_equal(rig_view(&g, 1).base, g.disks[1].mark.at.index);
+    write_some(&g, 10, 10);
+    assert_true(entries_left(&g, 1) >= 10);
+    rig_done(&g);
+}
+
 static bool no_appends_to_3(struct rig *g, raft_id from, raft_id to, const struct peer_msg *msg)
 {
     (void)g, (void)from;
@@ -266,6 +291,7 @@ int main(void)
         cmocka_unit_test(the_configured_number_of_entries_stays),
         cmocka_unit_test(the_configured_size_of_entries_stays),
         cmocka_unit_test(entries_that_are_not_checkpointed_stay),
+        cmocka_unit_test(a_damaged_entry_is_dropped_once_it_is_checkpointed),
         cmocka_unit_test(more_entries_stay_for_a_member_that_lags),
         cmocka_unit_test(a_limited_number_stays_for_a_member_that_is_down),
         cmocka_unit_test(a_log_near_its_limit_keeps_nothing_for_others),
