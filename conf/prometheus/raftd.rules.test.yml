@@ -175,6 +175,8 @@ tests:
     input_series:
       - series: 'raftd_tls_certificate_expiry_timestamp_seconds{job="raftd",instance="a"}'
         values: '1210200x30'
+      - series: 'raftd_tls_certificate_start_timestamp_seconds{job="raftd",instance="a"}'
+        values: '-6565800x30'
       - series: 'raftd_tls_certificate_expiry_timestamp_seconds{job="raftd",instance="b"}'
         values: '9999999x30'
       - series: 'raftd_tls_ca_expiry_timestamp_seconds{job="raftd",instance="a"}'

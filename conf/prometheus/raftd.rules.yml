@@ -316,8 +316,16 @@ groups:
           summary: '{{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} has refused HTTP clients because of a limit'
           description: "There were more watchers than [http] max_watchers allows, or one connection sent more than it may."
 
+      # These two alerts wait for the last quarter of the lifetime, because an agent renews a short-lived
+      # certificate before that. raftd 0.9.0 does not export the start, so once Prometheus has seen a renewal
+      # there, the longest time that was recently left counts as the lifetime.
       - alert: RaftdCertificateExpires
-        expr: raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - time() < 14 * 86400
+        expr: >-
+          raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - time() < 14 * 86400
+          unless 4 * (raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - time()) >= (
+            raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - raftd_tls_certificate_start_timestamp_seconds{job="raftd"}
+            or (max_over_time((raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"} - time())[14d:10m])
+              and changes(raftd_tls_certificate_expiry_timestamp_seconds{job="raftd"}[14d:10m]) > 0))
         labels:
           severity: warning
         annotations:
@@ -325,7 +333,12 @@ groups:
           description: "When it has expired, the members refuse this node. Renew it with raftctl invite NAME --renew and raftctl join. If you make certificates yourself, replace [tls] cert and key, and run raftctl reload."
 
       - alert: RaftdAuthorityExpires
-        expr: raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - time() < 30 * 86400
+        expr: >-
+          raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - time() < 30 * 86400
+          unless 4 * (raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - time()) >= (
+            raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - raftd_tls_ca_start_timestamp_seconds{job="raftd"}
+            or (max_over_time((raftd_tls_ca_expiry_timestamp_seconds{job="raftd"} - time())[30d:10m])
+              and changes(raftd_tls_ca_expiry_timestamp_seconds{job="raftd"}[30d:10m]) > 0))
         labels:
           severity: warning
         annotations:

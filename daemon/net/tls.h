@@ -52,7 +52,8 @@ enum tls_file { TLS_CERT, TLS_KEY, TLS_CA, TLS_CLIENT_CA, TLS_FILES };
 struct tls_times { /* seconds since 1970 */
     /* Of this node's certificate and of those between it and the authority. */
     int64_t cert_from, cert_until;
-    int64_t ca_until, last_ca_until; /* of the authorities that expire first and last */
+    int64_t ca_from, ca_until;           /* of the CA that expires first */
+    int64_t last_ca_from, last_ca_until; /* of the CA that expires last */
 };
 
 /* Reads and checks the files. The certificate has to name this node, to allow both ends of a

@@ -80,10 +80,17 @@ static void note_authorities(struct tls_context *x, const STACK_OF(X509) * trust
 {
     for (int i = 0; i < sk_X509_num(trusted); i++) {
         const X509 *ca = sk_X509_value(trusted, i);
+        const int64_t from = seconds_of(X509_get0_notBefore(ca));
         const int64_t until = seconds_of(X509_get0_notAfter(ca));
 
-        x->times.ca_until = until < x->times.ca_until ? until : x->times.ca_until;
-        x->times.last_ca_until = until > x->times.last_ca_until ? until : x->times.last_ca_until;
+        if (until < x->times.ca_until) {
+            x->times.ca_from = from;
+            x->times.ca_until = until;
+        }
+        if (until > x->times.last_ca_until) {
+            x->times.last_ca_from = from;
+            x->times.last_ca_until = until;
+        }
         if (sk_X509_num(trusted) <= PEER_TRUSTS_MAX) {
             x->told.trusts[i] = tls_authority_id(ca);
         }

@@ -124,10 +124,9 @@ static struct certificate_facts facts_of(const struct server *s)
     const struct tls_times times = tls_context_times(s->certs);
 
     return (struct certificate_facts){.now = (int64_t)(mono_wall_ms() / 1000),
-                                      .from = times.cert_from,
-                                      .until = times.cert_until,
-                                      .first_authority_until = times.ca_until,
-                                      .last_authority_until = times.last_ca_until,
+                                      .own = {times.cert_from, times.cert_until},
+                                      .first_authority = {times.ca_from, times.ca_until},
+                                      .last_authority = {times.last_ca_from, times.last_ca_until},
                                       .reloaded_until = s->cert_files.reloaded_until};
 }
 
@@ -143,16 +142,16 @@ static void judge_expiry(struct server *s)
     const struct certificate_verdict v = certificate_judge(&f);
     struct buf own = BUF_INIT, authority = BUF_INIT;
 
-    if (v.is_last_day && f.last_authority_until <= f.until) {
-        put_end("its authority", f.last_authority_until, f.now, &own);
+    if (v.is_last_day && f.last_authority.until <= f.own.until) {
+        put_end("its authority", f.last_authority.until, f.now, &own);
     } else {
-        put_end("its certificate", f.until, f.now, &own);
+        put_end("its certificate", f.own.until, f.now, &own);
     }
     if (s->cert_files.obstacle) {
         buf_printf(&own, ". The new certificate %s, so raftd does not load it by itself",
                    s->cert_files.obstacle);
     }
-    put_end("an authority in its tls.ca", f.first_authority_until, f.now, &authority);
+    put_end("an authority in its tls.ca", f.first_authority.until, f.now, &authority);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_EXPIRES, v.expires ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_LAST_DAY, v.is_last_day ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_AUTHORITY_EXPIRES,

@@ -248,6 +248,7 @@ def test_one_metric_fires_one_alert(make_cluster, tmp_path):
     cluster.formed()
     all_judge(cluster, "healthy")
     healthy = scrape(cluster)
+    healthy |= {series: str(-365 * 86400) for series in healthy if re.match(r"raftd_tls_\w+_start_", series)}
     for alert, (metric, value) in CHANGED.items():
         changed = {series: str(value) for series in healthy if series.partition("{")[0] == metric}
         assert changed, metric

@@ -6,30 +6,41 @@ enum {
     DAY_S = 24 * 60 * 60,
     RENEW_S = 14 * DAY_S,
     AUTHORITY_S = 30 * DAY_S, /* its change takes several steps on each member */
-    LAST_PART = 4,
+    /* Agents usually renew a certificate when a half or a third of its lifetime is left, so the
+     * thresholds are at most these parts of the lifetime. raftd.rules.yml repeats the first. */
+    WARNING_PART = 4,
+    CRITICAL_PART = 12,
 };
 
-/* An agent may issue certificates for one day, and renew them when a third of that is left. So only
- * the last quarter of a short life is critical. */
-static bool is_last_day(const struct certificate_facts *f)
+/* Returns true if a certificate has expired, or if the time that it has left is below both
+ * `limit_s` and that part of its lifetime. */
+static bool ends_within(struct certificate_dates dates, int64_t now, int64_t limit_s, int64_t part)
 {
-    const int64_t left = f->until - f->now;
+    const int64_t left = dates.until - now;
 
-    return left <= 0 || (left < DAY_S && left < (f->until - f->from) / LAST_PART) ||
-           f->last_authority_until - f->now < DAY_S;
+    return left <= 0 || (left < limit_s && left < (dates.until - dates.from) / part);
 }
 
-/* A renewal is not advised if a reload is enough, or if the authority has to be changed first. */
+bool certificate_is_due(struct certificate_dates dates, int64_t now)
+{
+    return ends_within(dates, now, RENEW_S, WARNING_PART);
+}
+
+/* A renewal is not advised if a reload is enough, or if the authority has to be changed first.
+ * The time for a successor does not scale, so that a certificate for one day is loaded as soon as
+ * its agent has written it. */
 struct certificate_verdict certificate_judge(const struct certificate_facts *f)
 {
-    const int64_t soon = f->now + RENEW_S;
+    const bool is_last_day = ends_within(f->own, f->now, DAY_S, CRITICAL_PART) ||
+                             ends_within(f->last_authority, f->now, DAY_S, CRITICAL_PART);
 
     return (struct certificate_verdict){
-        .expires = f->until < soon && !is_last_day(f) && f->reloaded_until <= f->until &&
-                   f->first_authority_until >= soon,
-        .is_last_day = is_last_day(f),
-        .authority_expires = f->first_authority_until < f->now + AUTHORITY_S,
-        .wants_successor = f->until - f->now < DAY_S,
+        .expires = certificate_is_due(f->own, f->now) && !is_last_day &&
+                   f->reloaded_until <= f->own.until &&
+                   !certificate_is_due(f->first_authority, f->now),
+        .is_last_day = is_last_day,
+        .authority_expires = ends_within(f->first_authority, f->now, AUTHORITY_S, WARNING_PART),
+        .wants_successor = f->own.until - f->now < DAY_S,
     };
 }
 
@@ -41,8 +52,8 @@ const char *certificate_obstacle(const struct certificate_facts *f,
     if (!next->has_same_signer) {
         return "is of another authority";
     }
-    if (next->until <= f->until) {
+    if (next->until <= f->own.until) {
         return "lasts no longer";
     }
-    return next->lacks_hosts && f->now < f->until ? "lacks host names of the old one" : NULL;
+    return next->lacks_hosts && f->now < f->own.until ? "lacks host names of the old one" : NULL;
 }

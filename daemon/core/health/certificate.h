@@ -6,10 +6,17 @@
 
 #include <stdint.h>
 
+struct certificate_dates {
+    int64_t from, until;
+};
+
+/* Returns true if the certificate is so close to its end that it should have been renewed. */
+bool certificate_is_due(struct certificate_dates dates, int64_t now);
+
 struct certificate_facts { /* of what is loaded */
     int64_t now;
-    int64_t from, until;
-    int64_t first_authority_until, last_authority_until; /* of those in tls.ca */
+    struct certificate_dates own;
+    struct certificate_dates first_authority, last_authority; /* in tls.ca, by their expiry */
     int64_t reloaded_until; /* of the certificate that a reload would load; 0: none */
 };
 

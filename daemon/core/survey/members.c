@@ -1,6 +1,7 @@
 /* The facts about the members, and their problems that core/health does not find itself. */
 #include <stdio.h>
 
+#include "core/health/certificate.h"
 #include "core/raft/membership.h"
 #include "core/survey/look.h"
 
@@ -174,12 +175,25 @@ static void find_differences(const struct look *l)
     buf_done(&all);
 }
 
+/* Returns true if the dates in a member's hello show that its certificate needs no renewal yet. Its
+ * finding may be older than these dates, or come from 0.9.0, which always warns 14 days ahead. */
+static bool has_fresh_certificate(const struct look *l, raft_id id)
+{
+    const struct peer_tls tls = node_member_tls(l->node, id);
+    const struct certificate_dates dates = {(int64_t)tls.valid_from, (int64_t)tls.valid_until};
+
+    return tls.valid_until && !certificate_is_due(dates, (int64_t)(l->in->wall_ms / 1000));
+}
+
 /* Without a leader's report, the findings of the other members may be outdated. So is the missing
  * lease of a member that no longer leads. That leader itself lists no_leader. */
 static bool is_listed(const struct look *l, const struct peer_finding *f)
 {
     if (f->code == PROBLEM_NO_CLAIM) {
         return f->member == l->public.leader;
+    }
+    if (f->code == PROBLEM_CERTIFICATE_EXPIRES && has_fresh_certificate(l, f->member)) {
+        return false;
     }
     return f->code != PROBLEM_LOST_MEMBERS_RUN && (!l->list->is_partial || f->by == l->self);
 }

@@ -22,7 +22,7 @@ struct metric {
  * own. */
 #define NUMBER(field) put_number, FIELD(metrics_view, field), 1
 #define SECONDS(field, per_second) put_seconds, FIELD(metrics_view, field), per_second
-#define EXPIRY(field) put_expiry, FIELD(metrics_view, status.tls.field), 1
+#define TLS_DATE(field) put_tls_date, FIELD(metrics_view, status.tls.field), 1
 #define MEMBERS(field, divisor) put_members, FIELD(report_member, field), divisor
 #define LOCKS(field) put_locks, FIELD(lock_facts, field), 1
 #define APPLICATIONS(field) put_applications, FIELD(application_row, field), 1
@@ -228,7 +228,7 @@ static void put_missing_links(struct buf *out, const struct metric *m, const str
     }
 }
 
-static void put_expiry(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_tls_date(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     if (v->status.tls.is_on) {
         buf_printf(out, "%s %" PRId64 "\n", m->name, (int64_t)field_of(m, v));
@@ -479,8 +479,10 @@ static const struct metric metrics[] = {
     {"raftd_disk_free_bytes", GAUGE, "Free space on the file system of data_dir.", NUMBER(status.free_bytes)},
     {"raftd_disk_reserve_bytes", GAUGE, "Space reserved for the log and the state.", NUMBER(status.reserve_bytes)},
     {"raftd_backup_last_success_timestamp_seconds", GAUGE, "When raftctl backup --keep has last succeeded on this node; none before that.", BY(put_backup)},
-    {"raftd_tls_certificate_expiry_timestamp_seconds", GAUGE, "When the certificate of this node expires; none without [tls].", EXPIRY(cert_until_s)},
-    {"raftd_tls_ca_expiry_timestamp_seconds", GAUGE, "When the first authority in tls.ca expires; none without [tls].", EXPIRY(ca_until_s)},
+    {"raftd_tls_certificate_start_timestamp_seconds", GAUGE, "When the certificate of this node became valid; none without [tls].", TLS_DATE(cert_from_s)},
+    {"raftd_tls_certificate_expiry_timestamp_seconds", GAUGE, "When the certificate of this node expires; none without [tls].", TLS_DATE(cert_until_s)},
+    {"raftd_tls_ca_start_timestamp_seconds", GAUGE, "When the CA in tls.ca that expires first became valid; none without [tls].", TLS_DATE(ca_from_s)},
+    {"raftd_tls_ca_expiry_timestamp_seconds", GAUGE, "When the first authority in tls.ca expires; none without [tls].", TLS_DATE(ca_until_s)},
     {"raftd_watches", GAUGE, "Watch streams on the admin socket.", NUMBER(watches)},
     {"raftd_holders", GAUGE, "Clients (raftctl exec) that hold a claim to lead.", NUMBER(holders)},
     {"raftd_http_connections", GAUGE, "Open HTTP connections.", NUMBER(http.connections)},

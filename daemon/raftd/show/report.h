@@ -75,6 +75,7 @@ struct report_tls {
     bool api_https;                    /* so does the [api] port */
     int64_t cert_until_s, cert_left_s; /* since 1970; from now */
     int64_t ca_until_s, ca_left_s;     /* of the authority that expires first */
+    int64_t cert_from_s, ca_from_s;    /* since 1970 */
     struct report_date cert_until, ca_until;
 };
 

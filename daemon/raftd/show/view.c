@@ -239,6 +239,8 @@ void show_certs(const struct server *s, struct report_tls *out)
     if (s->certs) {
         struct tls_times times = tls_context_times(s->certs);
         int64_t now = (int64_t)(mono_wall_ms() / 1000);
+        out->cert_from_s = times.cert_from;
+        out->ca_from_s = times.ca_from;
         out->cert_until_s = times.cert_until;
         out->cert_left_s = times.cert_until - now;
         out->ca_until_s = times.ca_until;

@@ -7,7 +7,7 @@ import subprocess
 import time
 
 import pytest
-from certs import Certs, without
+from certs import Certs, redate, without
 from cost import MEMORY_FACTOR
 from far_behind import bench, write_until
 from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
@@ -415,7 +415,7 @@ def test_invalid_files(make_cluster, certs, what):
 def test_an_expired_certificate_is_not_loaded(secure, certs):
     certs.make("1", "--days", "-1")
     assert "it has expired" in secure[1].ctl("reload").message
-    certs.make("1", "--days", "3")
+    redate(certs.path("1"), 3 * 86400)
     secure[1].ok("reload")
     assert secure[1].status()["tls"]["cert_not_after"] in await_problem(secure[1], "certificate_expires")["summary"]
     secure.linked(seconds=15)

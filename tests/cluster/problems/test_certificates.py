@@ -1,5 +1,6 @@
 """Certificates that expire, files that are not loaded, and the successor that raftd loads by itself."""
 import os
+import re
 import shutil
 import socket
 import ssl
@@ -9,6 +10,8 @@ from certs import Certs, redate
 from harness import CALM, wait_until
 from new_hosts import found, grow, works
 from problems import await_end, await_problem, codes
+from releases import use_build
+from views import metrics
 
 HOUR, DAY = 3600, 86400
 LOADED = "loaded the new certificate"
@@ -46,7 +49,9 @@ def shown_at(address, context):
 @pytest.mark.problem("certificate_expires", "certificate_last_day")
 def test_a_renewal_by_invite(make_cluster):
     first = found(make_cluster(0, founding=False))
-    second = grow(first, "--days", "13")
+    second = grow(first)
+    redate(second.tls / "node", 13 * DAY, signer=first.tls / "ca")
+    second.ok("reload")
     problem = await_problem(first, "certificate_expires", "web2", "warning")
     assert second.status()["tls"]["cert_not_after"] in problem["summary"]
     assert "raftctl invite web2 --renew" in problem["advice"] and "raftctl join" in problem["advice"]
@@ -60,6 +65,40 @@ def test_a_renewal_by_invite(make_cluster):
     wait_until(lambda: first.status()["health"]["status"] == "degraded", 20, "the members are linked again")
     works(second, "join", line=works(first, "invite", "web2", "--renew"))
     await_end(first, "certificate_last_day")
+
+
+def test_the_thresholds_scale_with_the_lifetime(make_cluster, certs):
+    """An agent issues certificates for one day from a CA for one week, and does not reload raftd."""
+    def issue(hours_left):
+        redate(certs.path("1"), hours_left * HOUR, age_s=(24 - hours_left) * HOUR)
+
+    redate(certs.path("ca"), 5 * DAY, age_s=2 * DAY)
+    issue(5)
+    node = make_cluster(1, options={**CALM, **certs.options(1)}).formed()[1]
+    await_problem(node, "certificate_expires", "n1", "warning")
+    assert codes(node) == ["certificate_expires"]
+    issue(8)
+    wait_until(lambda: not codes(node), 30, "no problem is left")
+    assert re.search(r"certificate expires in [78]h\d\dm, ", node.run("status", text=True).stdout)
+    seen = metrics(node)
+    for name, days in (("certificate", 1), ("ca", 7)):
+        start, end = (seen[f"raftd_tls_{name}_{date}_timestamp_seconds"] for date in ("start", "expiry"))
+        assert end - start == pytest.approx(days * DAY, abs=2)
+
+
+@pytest.mark.upgrade
+def test_the_thresholds_also_scale_for_members_of_the_previous_release(make_cluster, old, tmp_path):
+    certs = Certs(tmp_path / "certs", ids="1,2,3")
+    redate(certs.path("2"), 8 * HOUR, age_s=16 * HOUR)
+    redate(certs.path("3"), 5 * DAY)
+    cluster = make_cluster(3, options=CALM)
+    certs.use(cluster)
+    use_build([cluster[2], cluster[3]], old)
+    cluster.formed()
+    await_problem(cluster[3], "certificate_expires", "n2")
+    await_problem(cluster[1], "certificate_expires", "n3")
+    cluster.linked()
+    wait_until(lambda: codes(cluster[1]) == ["certificate_expires"], 30, "only n3 needs a renewal")
 
 
 @pytest.mark.problem("authority_expires")

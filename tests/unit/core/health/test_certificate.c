@@ -13,10 +13,9 @@ enum { HOUR = 3600, DAY = 24 * HOUR, YEAR = 365 * DAY, NOW = 50 * YEAR };
 static struct certificate_facts with_left(int64_t left)
 {
     return (struct certificate_facts){.now = NOW,
-                                      .from = NOW - YEAR,
-                                      .until = NOW + left,
-                                      .first_authority_until = NOW + YEAR,
-                                      .last_authority_until = NOW + YEAR};
+                                      .own = {NOW - YEAR, NOW + left},
+                                      .first_authority = {NOW - YEAR, NOW + YEAR},
+                                      .last_authority = {NOW - YEAR, NOW + YEAR}};
 }
 
 static void expect(struct certificate_facts f, struct certificate_verdict wanted)
@@ -38,15 +37,35 @@ static void test_the_days_before_the_end(void **state)
     EXPECT(with_left(-DAY), .is_last_day = true, .wants_successor = true);
 }
 
-static void test_a_short_life_is_critical_in_its_last_quarter(void **state)
+static void test_the_thresholds_scale_with_a_short_lifetime(void **state)
 {
-    struct certificate_facts f = with_left(8 * HOUR);
+    struct certificate_facts f = with_left(6 * HOUR);
 
     (void)state;
-    f.from = f.until - DAY;
+    f.own.from = f.own.until - DAY;
+    EXPECT(f, .wants_successor = true);
+    f.now++;
     EXPECT(f, .expires = true, .wants_successor = true);
-    f.now += 3 * HOUR;
+    f.now = f.own.until - 2 * HOUR;
+    EXPECT(f, .expires = true, .wants_successor = true);
+    f.now++;
     EXPECT(f, .is_last_day = true, .wants_successor = true);
+    f.now = f.own.from = f.own.until;
+    EXPECT(f, .is_last_day = true, .wants_successor = true);
+}
+
+static void test_a_short_lived_ca_hides_no_renewal(void **state)
+{
+    struct certificate_facts f = with_left(5 * DAY);
+
+    (void)state;
+    f.first_authority = f.last_authority =
+        (struct certificate_dates){NOW - 18 * HOUR, NOW + 6 * HOUR};
+    EXPECT(f, .expires = true);
+    f.now++;
+    EXPECT(f, .authority_expires = true);
+    f.now += 4 * HOUR;
+    EXPECT(f, .authority_expires = true, .is_last_day = true);
 }
 
 static void test_no_renewal_is_advised_beside_a_later_certificate(void **state)
@@ -54,7 +73,7 @@ static void test_no_renewal_is_advised_beside_a_later_certificate(void **state)
     struct certificate_facts f = with_left(5 * DAY);
 
     (void)state;
-    f.reloaded_until = f.until;
+    f.reloaded_until = f.own.until;
     EXPECT(f, .expires = true);
     f.reloaded_until++;
     EXPECT(f, .expires = false);
@@ -65,30 +84,30 @@ static void test_authorities(void **state)
     struct certificate_facts f = with_left(5 * DAY);
 
     (void)state;
-    f.first_authority_until = NOW + 30 * DAY;
+    f.first_authority.until = NOW + 30 * DAY;
     EXPECT(f, .expires = true);
-    f.first_authority_until--;
+    f.first_authority.until--;
     EXPECT(f, .expires = true, .authority_expires = true);
-    f.first_authority_until = NOW + HOUR;
+    f.first_authority.until = NOW + HOUR;
     EXPECT(f, .authority_expires = true);
-    f.last_authority_until = NOW + HOUR;
+    f.last_authority.until = NOW + HOUR;
     EXPECT(f, .authority_expires = true, .is_last_day = true);
 }
 
 static void test_successors(void **state)
 {
     struct certificate_facts f = with_left(HOUR);
-    struct certificate_successor next = {.until = f.until + 1, .has_same_signer = true};
+    struct certificate_successor next = {.until = f.own.until + 1, .has_same_signer = true};
 
     (void)state;
     assert_null(certificate_obstacle(&f, &next));
     next.lacks_hosts = true;
     assert_non_null(certificate_obstacle(&f, &next));
-    f.now = f.until;
+    f.now = f.own.until;
     assert_null(certificate_obstacle(&f, &next));
     next.has_same_signer = false;
     assert_non_null(certificate_obstacle(&f, &next));
-    next = (struct certificate_successor){.until = f.until, .has_same_signer = true};
+    next = (struct certificate_successor){.until = f.own.until, .has_same_signer = true};
     assert_non_null(certificate_obstacle(&f, &next));
 }
 
@@ -96,7 +115,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_days_before_the_end),
-        cmocka_unit_test(test_a_short_life_is_critical_in_its_last_quarter),
+        cmocka_unit_test(test_the_thresholds_scale_with_a_short_lifetime),
+        cmocka_unit_test(test_a_short_lived_ca_hides_no_renewal),
         cmocka_unit_test(test_no_renewal_is_advised_beside_a_later_certificate),
         cmocka_unit_test(test_authorities),
         cmocka_unit_test(test_successors),
