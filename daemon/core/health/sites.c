@@ -1,7 +1,6 @@
 #include "core/health/sites.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/check.h"
 
@@ -11,13 +10,28 @@ void sites_add(struct sites *s, const char *site)
     s->of_voters[s->count++] = site ? site : "";
 }
 
+static int fold_case(char c)
+{
+    return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
+}
+
+/* Ignores case. Unlike strcasecmp(), this does not depend on the locale, so all members agree. */
+static bool is_same_site(const char *a, const char *b)
+{
+    while (*a && fold_case(*a) == fold_case(*b)) {
+        a++;
+        b++;
+    }
+    return *a == *b;
+}
+
 /* Counts those of the first `end` voters that are at this site. */
 static uint32_t voters_at(const struct sites *s, const char *site, uint32_t end)
 {
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < end; i++) {
-        count += strcmp(s->of_voters[i], site) == 0;
+        count += is_same_site(s->of_voters[i], site);
     }
     return count;
 }

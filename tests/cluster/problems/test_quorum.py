@@ -197,6 +197,16 @@ def test_a_site_that_holds_the_quorum_is_named(make_cluster):
         await_end(node, "site_holds_quorum")
 
 
+def test_the_case_of_a_site_is_ignored(make_cluster):
+    cluster = at_sites(make_cluster(3, options=CALM), "East", "east", "eastern")
+    node = cluster[1]
+    await_sites(node, "East", "east", "eastern")
+    said = warnings(node, "remove-server", "n1", "--dry-run")
+    assert "site eastern has 1 of the 2" in said and "site east has" not in said, "east held the quorum before"
+    assert "site East has 2 of the 3 voters" in await_problem(node, "site_holds_quorum", "East")["summary"]
+    assert codes(node).count("site_holds_quorum") == 1
+
+
 @pytest.mark.smoke
 def test_sites_are_reloaded_and_outlast_their_members(brisk):
     assert "SITE" not in brisk[1].run("status", text=True).stdout
