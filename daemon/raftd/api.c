@@ -6,6 +6,7 @@
 #include "ports/openapi/documents.h"
 #include "raftd/internal.h"
 #include "raftd/show/show.h"
+#include <errno.h>
 
 enum { SOCKET_MODE = 0660 };
 
@@ -118,12 +119,15 @@ int raftd_api_open(struct server *s)
                                 .descriptors = server_descriptors()};
     struct raftd_access access;
     struct buf errors = BUF_INIT;
+    int refusal = find_sockets(s, &config.listen, &errors) ? -RD_ECONFIG : 0;
 
-    if (find_sockets(s, &config.listen, &errors) ||
-        raftd_access_load(c, c, s->source->path, &errors, &access)) {
+    if (!refusal && raftd_access_load(c, c, s->source->path, &errors, &access)) {
+        refusal = -EAGAIN; /* the files have changed since the configuration was checked */
+    }
+    if (refusal) {
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
         buf_done(&errors);
-        return -RD_ECONFIG;
+        return refusal;
     }
     /* Also without the key, because a socket of systemd may be TCP although `listen` is not. */
     if (c->api_listen.count && (c->api_allow.is_set || !config.is_open)) {

@@ -1,5 +1,6 @@
 /* The certificates of [tls]: read at the start and at a reload, and described in the hello. */
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/err.h"
@@ -131,8 +132,9 @@ int raftd_certs_open(struct server *s)
     struct buf errors = BUF_INIT;
     int code = raftd_certs_load(s->config, s->config, NULL, s->source->path, &errors, &s->certs);
 
-    if (code) { /* they were correct when the configuration was checked */
+    if (code) { /* they were correct when the configuration was checked, so they are being replaced */
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
+        code = -EAGAIN;
     } else if (s->certs &&
                mono_wall_ms() / 1000 < (uint64_t)tls_context_times(s->certs).cert_from) {
         log_error("raftd", "the certificate is not valid yet: compare the clocks",

@@ -157,7 +157,7 @@ int raftd_certs_check_usable(const struct tls_context *x, const struct config *f
                              const char *path, struct buf *errors);
 /* Appends a line for each thing that is valid, but will not work as it seems to. */
 void raftd_certs_advise(const struct config *config, const char *path, struct buf *out);
-int raftd_certs_open(struct server *s); /* 0, or -RD_ECONFIG after one log line */
+int raftd_certs_open(struct server *s); /* 0, or -EAGAIN after one log line */
 /* If [tls] changed in this way while raftd runs, the other members could refuse this node. */
 bool raftd_certs_need_restart(const struct server *s, const struct config *fresh);
 /* Takes the certificates of a reload out of `read`. 0 (`out` may be NULL), or -RD_ECONFIG with a

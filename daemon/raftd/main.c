@@ -39,7 +39,8 @@ static const char help[] =
     "Signals: SIGTERM, SIGINT stop cleanly; SIGHUP reads the configuration again\n"
     "(raftctl reload says what changed and what needs a restart).\n"
     "Exit status: 0 clean stop, 64 bad command line, 78 bad configuration or identity,\n"
-    "79 data refused, 80 disk full, 81 I/O error or unavailable address, 70 bug.\n";
+    "79 data refused, 80 disk full, 81 I/O error, or an address or a file is not\n"
+    "available yet, 70 bug.\n";
 
 struct options {
     const char *path; /* of -c; NULL: the default */
@@ -163,7 +164,28 @@ static void print_errors(struct buf *errors)
     buf_done(errors);
 }
 
-/* An error in a file that the configuration names is an error in the configuration. */
+/* Reports that the file in `errors` is awaited, also for `systemctl status`. Returns -EAGAIN, whose
+ * exit status makes the service manager repeat the start. */
+static int ask_for_restart(struct buf *errors)
+{
+    struct buf status = BUF_INIT;
+    struct systemd systemd;
+
+    buf_printf(&status, "waiting for a file: %s", buf_str(errors));
+    systemd_init(&systemd);
+    systemd_status(&systemd, buf_str(&status));
+    systemd_done(&systemd);
+    buf_done(&status);
+    buf_printf(errors,
+               "raftd: waiting for that file: exiting with status %d, so that the service manager "
+               "starts this member again. If no agent is about to write the file, correct it\n",
+               RD_EXIT_IO);
+    return -EAGAIN;
+}
+
+/* An error in a file that the configuration names is an error in the configuration, except at the
+ * start of an existing member: its files have worked before, and after a boot an agent may still be
+ * writing them. Any fault counts, because the agent may set the content, owner and mode in any order. */
 static int check_files(const struct options *o, const struct config *config)
 {
     struct buf errors = BUF_INIT;
@@ -172,6 +194,8 @@ static int check_files(const struct options *o, const struct config *config)
     if (code == 0 && o->check) {
         code = raftd_data_check(config, o->source.path, &errors);
         code = code ? code : raftd_files_check_as_service(config, o->source.path, &errors);
+    } else if (code && !o->check && store_has_run(config->data_dir, config->node_id)) {
+        code = ask_for_restart(&errors);
     }
     print_errors(&errors);
     return code;

@@ -634,9 +634,16 @@ int store_files_identity(const struct store_dir *dir, struct store_identity *out
     return may_differ ? identity_in(dir, STORE_ENV_STATE, out) : code;
 }
 
+/* Returns true if the store is still as store_offline_make() has left it, which counts as a start. */
+static bool is_only_prepared(const struct store_contents *c)
+{
+    return c->incarnation == 1 && c->base.index != 0 && c->last == c->base.index &&
+           c->hard.term == c->base.term && c->hard.vote == c->identity.id;
+}
+
 /* What was read before an error counts: a raftd may write to the journal, and state/ has only the
  * identity. */
-raft_id store_files_glance(const struct store_dir *dir, const char *name, bool *is_used)
+struct store_glance store_files_glance(const struct store_dir *dir, const char *name)
 {
     struct store_files f = {.dir = *dir};
     struct store_contents c = {0};
@@ -644,8 +651,9 @@ raft_id store_files_glance(const struct store_dir *dir, const char *name, bool *
     if (store_env_glance(dir->path, name, &f.log) == 0) {
         (void)in_transaction(&f, &f.log, NULL, &c, read_log);
     }
-    *is_used = has_raft_data(&c);
-    return c.identity.id;
+    return (struct store_glance){.id = c.identity.id,
+                                 .is_used = has_raft_data(&c),
+                                 .has_run = has_raft_data(&c) && !is_only_prepared(&c)};
 }
 
 void store_files_close(struct store_files *files)

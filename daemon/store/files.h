@@ -52,9 +52,13 @@ int store_files_inspect(const char *data_dir, bool to_change, struct store_files
 /* The identity of a directory, from the first of the two environments that has a readable one.
  * Changes nothing. */
 int store_files_identity(const struct store_dir *dir, struct store_identity *out);
-/* The node id in one environment, without a lock; 0: it cannot be read. Only for a child process
+struct store_glance {
+    raft_id id;            /* 0: it cannot be read */
+    bool is_used, has_run; /* as for store_node_id() and store_has_run() */
+};
+/* Reads one environment without a lock. Only for a child process
  * that ends afterwards: see store_env_glance(). Frees nothing. */
-raft_id store_files_glance(const struct store_dir *dir, const char *name, bool *is_used);
+struct store_glance store_files_glance(const struct store_dir *dir, const char *name);
 /* The commit after which the journal is not needed. It may be empty. Borrows the tail. */
 struct store_commit store_files_replay(const struct store_files *files);
 void store_files_close(struct store_files *files);

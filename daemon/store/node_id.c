@@ -10,11 +10,6 @@
 #include "base/fd.h"
 #include "store/files.h"
 
-struct found {
-    raft_id id;
-    uint32_t is_used;
-};
-
 /* root reads the pages with the rights of the user that can write them. */
 static bool become_owner(int dir_fd)
 {
@@ -31,20 +26,20 @@ static bool become_owner(int dir_fd)
 [[noreturn]] static void tell(int dir_fd, const char *name, int to)
 {
     char here[] = ".";
-    bool is_used = false;
 
     (void)dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
     (void)prctl(PR_SET_DUMPABLE, 0);
     if (fchdir(dir_fd) || !become_owner(dir_fd)) {
         _exit(1);
     }
-    const raft_id id = store_files_glance(&(struct store_dir){here, dir_fd, -1}, name, &is_used);
-    _exit(write(to, &(struct found){id, is_used}, sizeof(struct found)) < 0);
+    const struct store_glance found =
+        store_files_glance(&(struct store_dir){here, dir_fd, -1}, name);
+    _exit(write(to, &found, sizeof found) < 0);
 }
 
-static struct found ask_child(int dir_fd, const char *name)
+static struct store_glance ask_child(int dir_fd, const char *name)
 {
-    struct found found = {0};
+    struct store_glance found = {0};
     int ends[2];
 
     if (pipe2(ends, O_CLOEXEC)) {
@@ -63,17 +58,31 @@ static struct found ask_child(int dir_fd, const char *name)
     return found;
 }
 
-raft_id store_node_id(const char *data_dir, bool *is_used)
+static struct store_glance glance(const char *data_dir)
 {
     /* A running raftd may reuse a page while it is read, so log/ gets a second try. */
     static const char *const names[] = {STORE_ENV_LOG, STORE_ENV_LOG, STORE_ENV_STATE};
     const struct store_dir dir = {NULL, open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
-    struct found found = {0};
+    struct store_glance found = {0};
 
     for (size_t i = 0; dir.fd >= 0 && !found.id && i < sizeof names / sizeof *names; i++) {
         found = store_dir_has_data(&dir, names[i]) ? ask_child(dir.fd, names[i]) : found;
     }
     fd_close(dir.fd);
+    return found;
+}
+
+raft_id store_node_id(const char *data_dir, bool *is_used)
+{
+    const struct store_glance found = glance(data_dir);
+
     *is_used = found.is_used;
     return found.id;
+}
+
+bool store_has_run(const char *data_dir, raft_id id)
+{
+    const struct store_glance found = glance(data_dir);
+
+    return found.id == id && found.has_run;
 }

@@ -252,5 +252,7 @@ uint64_t store_log_bytes(struct store *s); /* as in the stats; cheap enough for 
  * `is_used`: it has votes or entries, so no other node can use it. Changes and logs nothing. It
  * forks, so call it before there is a second thread. */
 raft_id store_node_id(const char *data_dir, bool *is_used);
+/* Returns true if that node has already run as a member with this data. Forks in the same way. */
+bool store_has_run(const char *data_dir, raft_id id);
 
 #endif

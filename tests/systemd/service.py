@@ -47,6 +47,19 @@ def late_address(hosts: Hosts) -> str:
     return f"raftd-wait-online waited, all started {took:.1f} s after the address came"
 
 
+def late_key(hosts: Hosts) -> str:
+    """An agent writes the key of a member after raftd was started."""
+    host, key = hosts[2], "/etc/raftd/tls/node.key"
+    host.shell(f"systemctl stop raftd; mv {key} {key}.late; systemctl start --no-block raftd")
+    wait_until(lambda: int(host.show("NRestarts")) >= 3, 20, "systemd starts raftd again and again")
+    wait_until(lambda: f"{key} cannot be read" in host.show("StatusText"), 20, "systemctl status names the file")
+    host.run("mv", f"{key}.late", key)
+    wait_until(lambda: host.show("ActiveState") == "active", 30, "raftd is started")
+    host.ctl("wait", "--for", "caught-up")
+    host.run("systemctl", "reset-failed", "raftd")
+    return "raftd named the file, and started when it was there"
+
+
 def without_a_quorum(hosts: Hosts) -> str:
     """The start is complete without the other members."""
     for host in hosts:

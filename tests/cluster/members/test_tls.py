@@ -10,7 +10,7 @@ import pytest
 from certs import Certs, redate, without
 from cost import MEMORY_FACTOR
 from far_behind import bench, write_until
-from harness import CALM, EXIT_CONFIG, RAFTD, SLOWDOWN, wait_until
+from harness import CALM, EXIT_CONFIG, EXIT_IO, RAFTD, SLOWDOWN, wait_until
 from load import Load
 from peer import HELLO, PROTOCOL, RAFT, REFUSAL, cluster_id, connect, frame, hello, message, receive, store_of
 from problems import await_problem
@@ -394,10 +394,10 @@ def broken(certs, what):
 @pytest.mark.slow
 @pytest.mark.parametrize("what", ["no_file", "no_pem", "directory", "other_key", "readable", "other_name", "other_ca"])
 def test_invalid_files(make_cluster, certs, what):
-    """raftd exits with 78 and names file and line. A reload keeps the old certificates."""
+    """raftd names file and line. A reload keeps the old certificates, and a member asks for another start."""
     node = make_cluster(1)[1]
     certs.use([node])
-    node.start()
+    node.start().ok("wait", "--for", "leader")
     option, words = broken(certs, what)
     answer = node.ctl("reload")
     assert answer.code == 1 and words in answer.message and option in answer.message, answer
@@ -406,7 +406,7 @@ def test_invalid_files(make_cluster, certs, what):
     node.stop()
     mark = node.log_mark()
     node.start(wait=False)
-    node.wait_exit(expect=EXIT_CONFIG)
+    node.wait_exit(expect=EXIT_IO)
     assert re.search(rf"raftd.conf:\d+: {option}: .*{words}", node.logged_since(mark))
     done = subprocess.run([RAFTD, "-c", node.conf, "--check-config"], capture_output=True, text=True, check=False)
     assert done.returncode == EXIT_CONFIG and words in done.stderr, done

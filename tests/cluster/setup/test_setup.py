@@ -422,6 +422,18 @@ def test_init_is_completed_after_a_kill_at_each_step(make_cluster):
     node.start().ok("wait", "--for", "leader")
 
 
+def test_a_missing_key_is_retried_only_after_the_first_start(make_cluster):
+    """init writes data, but the node has not run yet."""
+    node = host(make_cluster(0))
+    works(node, *init_words(node))
+    for status in (78, 81):
+        away = (node.tls / "node.key").rename(node.tls / "away")
+        node.start(wait=False).wait_exit(expect=status)
+        away.rename(node.tls / "node.key")
+        node.start().ok("wait", "--for", "leader")
+        node.stop()
+
+
 def test_raftd_does_not_start_before_the_last_step(make_cluster):
     """Or the mark would stay, and after a lost disk init would found a second cluster."""
     node = host(make_cluster(0))

@@ -3,12 +3,14 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 import time
 
 import pytest
-from harness import wait_until
+from certs import Certs
+from harness import EXIT_CONFIG, EXIT_IO, RAFTD, wait_until
 from inject import Attached, Injected, start_held
 from needs import needs_strace
 from service_manager import Manager
@@ -58,6 +60,42 @@ def test_no_ready_when_it_cannot_start(make_cluster, manager):
     status = node.wait_exit()
     node.may_exit_with.add(status)
     assert status in (78, 81) and "READY=1" not in manager.lines()
+
+
+@pytest.mark.parametrize("manager", ["path"], indirect=True)
+def test_a_member_is_started_again_until_an_agent_has_written_its_files(make_cluster, manager, tmp_path):
+    """The unit repeats a start after status 81, and never after 78."""
+    certs, users = Certs(tmp_path / "certs", ids="1,2"), tmp_path / "users"
+    cert, key, ca, clients = (certs.path(name) for name in ("1.crt", "1.key", "ca.crt", "clients.crt"))
+    shutil.copy(ca, clients)
+    users.touch(0o600)
+    options = {**certs.options(1), "api.users": users, "api.https": "yes", "api.client_ca": clients}
+    node = make_cluster(1, api=True, options=options)[1]
+    node.env = {"NOTIFY_SOCKET": manager.name}
+
+    away = key.rename(tmp_path / "away")
+    node.start(wait=False).wait_exit(expect=EXIT_CONFIG)  # a first start
+    away.rename(key)
+    node.start().ok("put", "k", "v")
+    node.stop()
+
+    for path, content, words in ((key, None, "cannot be read"), (cert, None, "cannot be read"),
+                                 (ca, b"", "holds no certificate"), (clients, None, "cannot be read"),
+                                 (users, None, ""), (cert, cert.read_bytes()[:300], "holds no certificate"),
+                                 (key, certs.path("2.key").read_bytes(), "is not the key")):
+        path.rename(away)
+        if content is not None:
+            path.touch(0o600)
+            path.write_bytes(content)
+        mark = node.log_mark()
+        node.start(wait=False).wait_exit(expect=EXIT_IO)
+        said = f"{path} {words}".strip()
+        assert said in node.logged_since(mark) and "waiting for that file" in node.logged_since(mark)
+        manager.wait(lambda x, said=said: x.startswith("STATUS=waiting for a file") and said in x, said)
+        check = subprocess.run([RAFTD, "-c", node.conf, "--check-config"], capture_output=True, text=True, check=False)
+        assert check.returncode == EXIT_CONFIG and said in check.stderr and "waiting" not in check.stderr
+        away.rename(path)
+    node.start().ok("get", "k")
 
 
 def test_watchdog_stops_when_the_loop_hangs(make_cluster, manager):
