@@ -8,17 +8,27 @@ The script reads the write-ahead log (WAL) of each host by ssh, and chooses the 
 Then it writes that host's name into Patroni's keys, so that no other host can become the primary. If a replica has
 outlived its Patroni, the script stops it.
 
-If it cannot know the host, it changes no key, says what is missing, and exits with 1.
-PATRONICTL_CONFIG_FILE names Patroni's configuration (default: /etc/patroni/config.yml). SSH replaces the command ssh.
+The script reads Patroni's settings from its configuration and from the environment of patroni.service. It writes only
+below a prefix whose key `initialize` has the system identifier of the database.
+
+If it cannot verify the host or the prefix, it changes no key, says what is missing, and exits with 1.
+PATRONICTL_CONFIG_FILE names Patroni's configuration (default: /etc/patroni/config.yml). PATRONI_NAMESPACE,
+PATRONI_SCOPE and PATRONI_CITUS_GROUP override those settings. SSH replaces the command ssh.
 """
+from __future__ import annotations
+
+import functools
+import glob
 import json
 import os
 import pathlib
 import re
 import shlex
+import shutil
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -28,6 +38,7 @@ import yaml  # type: ignore[import]
 CONFIG = os.environ.get("PATRONICTL_CONFIG_FILE", "/etc/patroni/config.yml")
 SSH = shlex.split(os.environ.get("SSH", "ssh -o ConnectTimeout=10"))
 DEFAULT_TTL_S = 30
+PREFIX_VARIABLES = ("PATRONI_NAMESPACE", "PATRONI_SCOPE", "PATRONI_CITUS_GROUP")
 RECORD = re.compile(r"lsn: (\w+/\w+), prev \S+ desc: (.*)")
 
 Json = dict[str, Any]
@@ -48,21 +59,78 @@ def lsn_text(lsn: int) -> str:
 
 # ---- On each host ----
 
+def unit_environment() -> dict[str, str]:
+    """Returns the variables that systemd gives patroni.service, unless that unit runs another configuration."""
+    if not shutil.which("systemctl"):
+        return {}
+    shown = subprocess.run(["systemctl", "show", "-p", "ExecStart,Environment,EnvironmentFiles", "patroni"],
+                           capture_output=True, text=True, check=False).stdout
+    files = re.findall(r"[^\s=]+\.ya?ml\b", "".join(re.findall(r"^ExecStart=.*", shown, re.M)))
+    if files and os.path.realpath(CONFIG) not in [os.path.realpath(file) for file in files]:
+        return {}
+    words = shlex.split(" ".join(re.findall(r"^Environment=(.*)", shown, re.M)))
+    variables = {name: value for name, _, value in (word.partition("=") for word in words)}
+    for pattern in re.findall(r"^EnvironmentFiles=(.*) \(", shown, re.M):
+        for file in sorted(glob.glob(pattern)):
+            lines = re.findall(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(["']?)(.*?)\2\s*$""",
+                               pathlib.Path(file).read_text(encoding="utf-8", errors="replace"), re.M)
+            variables.update({name: value for name, _, value in lines})
+    return variables
+
+
+def merge(config: Json, changes: Json) -> None:
+    for key, value in changes.items():
+        if isinstance(value, dict) and isinstance(config.get(key), dict):
+            merge(config[key], value)
+        else:
+            config[key] = value
+
+
+def configuration(variables: dict[str, str]) -> Json:
+    """Returns Patroni's local settings. As in Patroni, CONFIG may be a directory, and variables override the files."""
+    path = pathlib.Path(CONFIG)
+    config: Json = {}
+    for file in sorted([*path.glob("*.yml"), *path.glob("*.yaml")]) if path.is_dir() else [path]:
+        merge(config, dict(yaml.safe_load(file.read_text(encoding="utf-8-sig")) or {}))
+    for name, value in variables.items():
+        if value and (found := re.fullmatch("PATRONI_(?:(CITUS|CTL|POSTGRESQL|RESTAPI)_)?(.+)", name)):
+            setting = {found[2].lower(): value}
+            merge(config, {found[1].lower(): setting} if found[1] else setting)
+    return config
+
+
 class Database:
     """The files of a stopped PostgreSQL."""
 
     def __init__(self) -> None:
-        self.config = yaml.safe_load(pathlib.Path(CONFIG).read_text(encoding="utf-8"))
+        self.variables = {**unit_environment(), **os.environ}
+        self.config = configuration(self.variables)
         self.data = pathlib.Path(self.config["postgresql"]["data_dir"])
         self.wal = self.data / "pg_wal"
+        self.error = ""  # of the last program
 
     def lines_of(self, program: str, *words: object) -> Iterator[str]:
         """Runs a program of PostgreSQL as the owner of the data. pg_waldump always fails at the end of the WAL."""
         path = os.path.join(self.config["postgresql"].get("bin_dir") or "", program)
-        with subprocess.Popen([path, *map(str, words)], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, cwd="/",
-                              text=True, errors="replace", user=self.data.stat().st_uid,
-                              env={**os.environ, "LC_ALL": "C", "TZ": "UTC"}) as process:
-            yield from process.stdout or ()
+        with tempfile.TemporaryFile("w+", errors="replace") as errors:
+            with subprocess.Popen([path, *map(str, words)], stdout=subprocess.PIPE, stderr=errors, cwd="/",
+                                  text=True, errors="replace", user=self.data.stat().st_uid,
+                                  env={**os.environ, "LC_ALL": "C", "TZ": "UTC"}) as process:
+                yield from process.stdout or ()
+            errors.seek(0)
+            self.error = errors.read().strip()
+
+    @functools.cached_property
+    def control_data(self) -> dict[str, str]:
+        fields = dict(re.findall(r"^(.*?): +(.*)$", "".join(self.lines_of("pg_controldata", self.data)), re.M))
+        if not fields:
+            raise Refusal(f"{self.error}\nCorrect that error, and run this again")
+        return fields
+
+    @property
+    def size(self) -> int:
+        """The size of a WAL file in bytes."""
+        return int(self.control_data["Bytes per WAL segment"])
 
     def has_patroni(self) -> bool:
         """Patroni holds its port, also while it has no PostgreSQL."""
@@ -97,61 +165,79 @@ class Database:
         timelines, begins = [*(int(parent) for parent, _ in ends), timeline], [0, *(lsn_of(end) for _, end in ends)]
         return [[*pair] for pair in zip(timelines, begins)]
 
-    def last_record(self, timeline: int, begin: int, *options: object, pattern: str = "") -> Json | None:
-        """Returns the last record from `begin` on whose description matches."""
+    def file_at(self, timeline: int, lsn: int) -> pathlib.Path:
+        return self.wal / f"{timeline:08X}{lsn >> 32:08X}{(lsn & 0xffffffff) // self.size:08X}"
+
+    def last_record(self, timeline: int, begin: int, *options: object, limit: int = 1 << 64,
+                    pattern: str = "") -> Json | None:
+        """Returns the last record between `begin` and `limit` whose description matches.
+
+        The first and the last file are named, because pg_waldump would otherwise read the size of a WAL file from an
+        arbitrary one, and fail if PostgreSQL has filled that one with zeros for later use."""
+        end = begin - begin % self.size + self.size
+        while end < limit and self.file_at(timeline, end).exists():
+            end += self.size
         last = None
-        for line in self.lines_of("pg_waldump", "-p", self.wal, "-t", timeline, "-s", lsn_text(begin), *options):
+        for line in self.lines_of("pg_waldump", "-s", lsn_text(begin), "-e", lsn_text(min(end, limit)), *options,
+                                  self.file_at(timeline, begin), self.file_at(timeline, end - 1)):
             if (found := RECORD.search(line)) and re.match(pattern, found[2]):
                 last = {"timeline": timeline, "lsn": lsn_of(found[1]), "text": found[2]}
         return last
 
-    def starts(self, timeline: int, begin: int, size: int) -> list[int]:
+    def starts(self, timeline: int, begin: int) -> list[int]:
         """Returns the positions from which a search in this timeline can start, the last one first."""
         files = self.wal.glob(f"{timeline:08X}{'[0-9A-F]' * 16}")
-        positions = ((int(file.name[8:16], 16) << 32) + int(file.name[16:], 16) * size for file in files)
-        return sorted({max(position, begin) for position in positions if position + size > begin}, reverse=True)
+        positions = ((int(file.name[8:16], 16) << 32) + int(file.name[16:], 16) * self.size for file in files)
+        return sorted({max(position, begin) for position in positions if position + self.size > begin}, reverse=True)
 
-    def end(self, size: int) -> Json:
-        """Returns the last record. Files that are ready for later use have none."""
+    def end(self) -> Json:
+        """Returns the last record. Files that are ready for later use have none. If the readable WAL ends before the
+        last checkpoint, the host has more commits than it shows, so it cannot be compared."""
         timelines = {1, *(int(file.stem, 16) for file in self.wal.glob(f"{'[0-9A-F]' * 8}.history"))}
-        for timeline in sorted(timelines, reverse=True):
-            for start in self.starts(timeline, self.history(timeline)[-1][1], size):
-                if record := self.last_record(timeline, start):
-                    return record
-        raise Refusal(f"pg_waldump finds no record in {self.wal}. Mount that directory, or leave this host out")
+        records = (self.last_record(timeline, start) for timeline in sorted(timelines, reverse=True)
+                   for start in self.starts(timeline, self.history(timeline)[-1][1]))
+        checkpoint = lsn_of(self.control_data["Latest checkpoint location"])
+        if (record := next(filter(None, records), None)) and record["lsn"] >= checkpoint:
+            return record
+        timeline = int(self.control_data["Latest checkpoint's TimeLineID"])
+        self.last_record(timeline, checkpoint, "-n", 1)
+        raise Refusal(f"cannot read the last checkpoint in {self.file_at(timeline, checkpoint)}:\n{self.error}\n"
+                      "Correct that error, and run this again. This host may have commits that the others lack")
 
-    def last_commit(self, end: Json, size: int) -> Json:
+    def last_commit(self, end: Json) -> Json:
         """Searches backwards, file by file. A record may reach into the next file. If the files that are left have no
         commit, it returns the last position at which one can have been, without a text."""
         searched = end["lsn"] + 1
         for timeline, begin in reversed(self.history(end["timeline"])):
-            limit = searched + size if timeline == end["timeline"] else searched
-            for start in self.starts(timeline, begin, size):
-                if start < searched <= start + size:
-                    options = "-r", "Transaction", "-e", lsn_text(min(limit, start + 2 * size))
-                    if record := self.last_record(timeline, start, *options, pattern="COMMIT|PREPARE"):
+            limit = searched + self.size if timeline == end["timeline"] else searched
+            for start in self.starts(timeline, begin):
+                if start < searched <= start + self.size:
+                    if record := self.last_record(timeline, start, "-r", "Transaction", pattern="COMMIT|PREPARE",
+                                                  limit=min(limit, start + 2 * self.size)):
                         return record
                     searched = start
             if searched > begin:
                 break
         return {"timeline": timeline, "lsn": searched - 1, "text": ""}
 
+    def prefix_settings(self) -> Json:
+        """Returns the parts of the prefix of Patroni's keys. A part that is not set is None."""
+        namespace, group = self.config.get("namespace"), (self.config.get("citus") or {}).get("group")
+        return {"namespace": None if namespace is None else str(namespace).strip("/"),
+                "scope": str(self.config["scope"]).strip("/"), "group": None if group is None else str(group)}
+
     def state(self) -> Json:
         self.demand_stop()
-        namespace = str(self.config.get("namespace", "service")).strip("/")
-        state = {"name": str(self.config["name"]), "prefix": f"/{namespace}/{self.config['scope']}/".replace("//", "/"),
-                 "may_lead": not (self.config.get("tags") or {}).get("nofailover")}
         if not (self.data / "global/pg_control").exists():
             raise Refusal(f"{self.data} has no database. Mount its disk, or leave this host out if its data is lost")
         if (self.data / "backup_label").exists():
             raise Refusal(f"{self.data} is a copy that has not started yet. If another host has the database, leave "
                           "this host out. Otherwise start PostgreSQL there by hand as a replica, and stop it again")
-        control = dict(re.findall(r"^(.*?): +(.*)$", "".join(self.lines_of("pg_controldata", self.data)), re.M))
-        size = int(control["Bytes per WAL segment"])
-        end = self.end(size)
-        return {**state, "system": control["Database system identifier"], "history": self.history(end["timeline"]),
-                "end": end, "commit": self.last_commit(end, size),
-                "was_primary": not (self.data / "standby.signal").exists()}
+        end = self.end()
+        return {"name": str(self.config["name"]), "may_lead": not (self.config.get("tags") or {}).get("nofailover"),
+                "prefix": self.prefix_settings(), "has_namespace_variable": "PATRONI_NAMESPACE" in self.variables,
+                "system": self.control_data["Database system identifier"], "history": self.history(end["timeline"]),
+                "end": end, "commit": self.last_commit(end), "was_primary": not (self.data / "standby.signal").exists()}
 
     def record(self, timeline: str, lsn: str) -> Json | None:
         return self.last_record(int(timeline), int(lsn), "-n", 1)
@@ -162,7 +248,7 @@ def answer(question: str, *words: str) -> None:
         database = Database()
         print(json.dumps(database.state() if question == "--state" else database.record(*words)))
     except KeyError as error:
-        raise Refusal(f"{error} is missing in {CONFIG}, or pg_controldata cannot read its data_dir") from error
+        raise Refusal(f"{error} is missing in {CONFIG} and in the environment of patroni.service") from error
     except (OSError, TypeError, ValueError, yaml.YAMLError) as error:
         raise Refusal(f"{error}. PATRONICTL_CONFIG_FILE is {CONFIG}: correct it, or bin_dir in that file") from error
 
@@ -171,7 +257,8 @@ def answer(question: str, *words: str) -> None:
 
 def ask(host: str, *question: object) -> Any:
     """Sends this script to the host, so that all hosts run the same version."""
-    command = ["env", f"PATRONICTL_CONFIG_FILE={CONFIG}", "/usr/bin/python3", "-", *map(str, question)]
+    variables = [f"{name}={os.environ[name]}" for name in PREFIX_VARIABLES if name in os.environ]
+    command = ["env", f"PATRONICTL_CONFIG_FILE={CONFIG}", *variables, "/usr/bin/python3", "-", *map(str, question)]
     is_own = host in (socket.gethostname(), socket.gethostname().partition(".")[0])
     done = subprocess.run(command if is_own else [*SSH, host, shlex.join(command)], capture_output=True, text=True,
                           input=pathlib.Path(__file__).read_text(encoding="utf-8"), check=False)
@@ -204,12 +291,16 @@ def rank(state: Json) -> tuple[int, int, bool, bool]:
 def choose(states: list[Json]) -> Json:
     if len({state["system"] for state in states}) > 1:
         raise Refusal("These hosts have different databases. Leave out each host whose database is a new one")
+    if len({state["name"] for state in states}) < len(states):
+        raise Refusal("Two of these hosts have the same name in Patroni: "
+                      + ", ".join(f"{state['host']} is {state['name']}" for state in states)
+                      + ". List each host once, and give each its own name")
     for state in sorted(states, key=rank, reverse=True):
         if all(has_all_commits(state, other) for other in states):
             return state
     raise Refusal("No host is known to have all commits, because two hosts have been the primary of different "
                   f"histories. {max(states, key=commit_time)['host']} has the latest commit. After an ordinary "
-                  "fail-over, keep that history: the earlier primary has only commits that reached no replica in "
+                  "failover, keep that history: the earlier primary has only commits that reached no replica in "
                   "time.\nCopy the data directories. Then run this again without the hosts whose rows you give up")
 
 
@@ -236,6 +327,43 @@ def raftctl(*words: str) -> Json:
 
 def keys_of(prefix: str) -> dict[str, Json]:
     return {key["key"].removeprefix(prefix): key for key in raftctl("list", prefix)["kvs"]}
+
+
+def prefix_of(namespace: str | None, scope: str, group: str | None) -> str:
+    return re.sub("/+", "/", f"/{'service' if namespace is None else namespace}/{scope}/{group or ''}/")
+
+
+def prefixes_with(system: str, scope: str, group: str | None) -> list[str]:
+    """Returns the prefixes of this scope, in any namespace, whose key `initialize` has this system identifier."""
+    pattern = rf"(.*/{re.escape(scope)}/{'(?:[0-9]+/)?' if group is None else re.escape(group) + '/'})initialize"
+    found = (re.fullmatch(pattern, key["key"]) for key in raftctl("list", "--keys-only", "/")["kvs"] if "key" in key)
+    return [key[1] for key in found if key and raftctl("get", key[0]).get("value") == system]
+
+
+def verified_prefix(states: list[Json]) -> str:
+    """Returns the prefix that Patroni reads. A variable that this script cannot see may set the namespace or the group,
+    so the keys decide a part that the settings leave open, and they have to confirm the other parts."""
+    settings, system = states[0]["prefix"], states[0]["system"]
+    configured = prefix_of(**settings)
+    if any(prefix_of(**state["prefix"]) != configured for state in states):
+        raise Refusal("These hosts belong to different clusters of Patroni: "
+                      + ", ".join(f"{state['host']} uses {prefix_of(**state['prefix'])}" for state in states)
+                      + ". Run this for each cluster separately")
+    found = prefixes_with(system, settings["scope"], settings["group"])
+    matching = [prefix for prefix in found if settings["namespace"] is None or prefix.startswith(configured)]
+    if len(matching) == 1 and (len(found) == 1 or states[0]["has_namespace_variable"]):
+        return matching[0]
+    if matching:
+        raise Refusal(f"This database has keys below {' and '.join(found)}. Set PATRONI_NAMESPACE, and for Citus also "
+                      "PATRONI_CITUS_GROUP, to the values that Patroni uses, and run this again")
+    if other := keys_of(configured).get("initialize", {}).get("value"):
+        raise Refusal(f"{configured}initialize names the database {other}, but these hosts have {system}. Check the "
+                      "list of hosts, and Patroni's namespace, scope and Citus group")
+    raise Refusal(f"raftd has no key {configured}initialize, so nothing confirms that Patroni reads this prefix. "
+                  + (f"This database has keys below {' and '.join(found)}. " if found else "")
+                  + "If Patroni has another namespace or Citus group, set PATRONI_NAMESPACE or PATRONI_CITUS_GROUP. "
+                  "If the prefix is right and raftd has lost its keys, create the key. Then run this again:\n"
+                  f"  raftctl put {shlex.quote(configured + 'initialize')} {system}")
 
 
 def settings_in(keys: dict[str, Json]) -> Json:
@@ -279,8 +407,10 @@ def name_first(hosts: list[str]) -> None:
         states.append({**ask(host, "--state"), "host": host})
         print(describe(states[-1]), file=sys.stderr)
     first = choose(states)
-    await_others(first["prefix"], {state["name"] for state in states})
-    appoint(first["prefix"], first["name"])
+    prefix = verified_prefix(states)
+    print(f"Patroni's keys for this database are below {prefix}", file=sys.stderr)
+    await_others(prefix, {state["name"] for state in states})
+    appoint(prefix, first["name"])
     why = "it has all commits of these hosts" if len(states) > 1 else "it is the only host in the list"
     print(f"{first['host']} has to start first: {why}. Patroni's keys now let no other host become the primary.")
     for other in (x for x in states if not contains(first, x, x["end"])):

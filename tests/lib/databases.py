@@ -1,5 +1,6 @@
 """Debian's PostgreSQL under Debian's Patroni, on loopback. If the tests run as root, both run as `nobody`."""
 import contextlib
+import fcntl
 import json
 import os
 import pathlib
@@ -23,6 +24,21 @@ SETTINGS = {"ttl": 20, "loop_wait": 2, "retry_timeout": 9,  # Patroni 4 accepts 
 def programs() -> pathlib.Path:
     """The directory of the newest PostgreSQL."""
     return max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb")).parent
+
+
+def oldest_python() -> pathlib.Path:
+    """Returns Python 3.9 with PyYAML, as RHEL 9 has it. micromamba installs conda-forge's build once."""
+    prefix = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "raftd/python-3.9")
+    prefix.parent.mkdir(parents=True, exist_ok=True)
+    with open(f"{prefix}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (prefix / "complete").exists():
+            assert shutil.which("micromamba"), "this test needs micromamba, which installs Python 3.9"
+            shutil.rmtree(prefix, ignore_errors=True)
+            subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", prefix, "--override-channels",
+                            "--channel", "conda-forge", "python=3.9", "pyyaml"], check=True, timeout=600)
+            (prefix / "complete").touch()
+    return prefix / "bin/python3.9"
 
 
 def eventually(predicate: Callable[[], Found | None], what: str) -> Found:

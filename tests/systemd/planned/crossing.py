@@ -29,7 +29,15 @@ class Facts(NamedTuple):
 
 
 class SynchronousPatroni(kinds.Patroni):
+    """It has a namespace of its own, which only the environment of its unit names."""
     SETTINGS = {**databases.SETTINGS, "synchronous_mode": True}
+    NAMESPACE = "/service/own"  # below the prefix of its user
+    view = f"raftctl get {NAMESPACE}/test/leader"
+
+    def install(self, host: Host) -> None:
+        """Debian's unit reads this file."""
+        super().install(host)
+        kinds.write(host, {"/etc/patroni_env.conf": f"PATRONI_NAMESPACE={self.NAMESPACE}\n"})
 
     def configuration(self, host: Host) -> dict[str, object]:
         """At first, only web3 can be the synchronous standby. Only web1 can make the database."""
@@ -38,8 +46,9 @@ class SynchronousPatroni(kinds.Patroni):
         return {key: value for key, value in text.items() if key != "bootstrap" or host.number == 1}
 
     def await_standby(self, host: Host) -> None:
-        wait_until(lambda: host.name in host.run("raftctl", "get", "/service/test/sync", check=False).partition(
-            "sync_standby")[2], 40, f"{host} is the synchronous standby")
+        key = f"{self.NAMESPACE}/test/sync"
+        wait_until(lambda: host.name in host.run("raftctl", "get", key, check=False).partition("sync_standby")[2], 40,
+                   f"{host} is the synchronous standby")
 
 
 def applications(hosts: Hosts) -> list[kinds.Kind]:
@@ -107,7 +116,7 @@ def rebuild(cluster: Cluster, lost: Hosts) -> None:
 
 def save_from_memory(cluster: Cluster, lost: Hosts) -> None:
     recovery.cut_power(cluster, lost)
-    on_each(cluster.survivors(), lambda host: host.shell(f"find {DATA} -mindepth 1 -delete"))
+    on_each(cluster.survivors(), recovery.delete_files)
     wait_until(lambda: "files_lost" in str(cluster.members[0].ctl("status")), 30, "raftd notices the loss")
     reader = reader_of(cluster)
     reader.type(*reader.blocks("Lost or damaged files"))
@@ -117,7 +126,7 @@ def save_from_memory(cluster: Cluster, lost: Hosts) -> None:
 def lose_quorum(cluster: Cluster, lost: Hosts) -> None:
     """Only web1 has raftd's data, which lacks the writes since its copy."""
     web1, *others = cluster.members
-    web1.shell("systemctl kill -s STOP raftd")
+    recovery.pause_raftd(web1)
     recovery.cut_power(cluster, lost)
     on_each([host for host in others if host not in lost], recovery.lose_data)
     recovery.put_copy_back(web1)

@@ -136,13 +136,25 @@ class Reader:
             self.reset(host)
         for host in others:
             self.invite(host, kept[0])
+        if not kept[0].ctl("list", "lavinmq/isr")["kvs"]:
+            self.create_keys()
         self.start_applications()
+
+    def create_keys(self) -> None:
+        """In a cluster without the applications' keys, each script refuses, and prints a command that creates one."""
+        for number, line in self.steps(self.blocks("Patroni and LavinMQ")[0]):
+            outcome = type_line(self.cluster.hosts[number - 1], line, LINE_S)
+            commands = re.findall(r"^  (raftctl put .*\S)", outcome.output, re.M)
+            expect(outcome.status == 1 and len(commands) == 1, f"the script does not ask for its key: {outcome}")
+            self.type(f"# on web{number}\n{commands[0]}")
 
     def start_applications(self) -> None:
         """Each script names a host, and each line of the next block is for one of them."""
         choose, start_first, start = *self.blocks("Patroni and LavinMQ"), *self.blocks("Starting the applications")
         said = "".join(self.type(choose).values())
         named = re.findall(r"^web(\d) has to start first: ", said, re.M)
+        leader = self.cluster.members[0].shell(self.cluster.kinds["patroni"].view)
+        expect(f"web{named[0]}" in leader, f"the key that Patroni reads names {leader}, and not the choice: {said}")
         for number, (_, line) in zip(named, steps(start_first), strict=True):
             self.type(f"# on web{number}\n{line}")
         self.type(start)

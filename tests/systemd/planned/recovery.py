@@ -20,9 +20,23 @@ HOSTS = 5  # as in the example of a lost quorum
 
 # ---- What happens to the hosts ----
 
+def pause_raftd(host: Host) -> None:
+    """Returns when all threads of raftd have stopped, so that its files no longer change."""
+    pid = host.show("MainPID")
+    host.run("systemctl", "kill", "-s", "STOP", "raftd")
+    wait_until(lambda: all(state[0] == "T" for state in host.run("ps", "-Lo", "stat=", "-p", pid).split()), 30,
+               f"raftd is paused on {host}")
+
+
+def delete_files(host: Host, signal: str = "CONT") -> None:
+    """raftd is paused until it gets the signal, because it could create a file in a directory that is being deleted."""
+    pause_raftd(host)
+    host.shell(f"find {DATA} -mindepth 1 -delete; systemctl kill -s {signal} raftd")
+
+
 def lose_data(host: Host) -> None:
     """systemd and the socket's client start raftd again."""
-    host.shell(f"systemctl kill -s STOP raftd; find {DATA} -mindepth 1 -delete; systemctl kill -s KILL raftd")
+    delete_files(host, "KILL")
     wait_until(lambda: has_data(host), 30, f"raftd has made an empty store on {host}")
 
 
@@ -33,7 +47,8 @@ def cut_power(cluster: Cluster, hosts: Hosts) -> None:
 
 def copy_data(host: Host) -> None:
     """As a snapshot of the disk. raftd stands still for that moment."""
-    host.shell(f"systemctl kill -s STOP raftd; cp -a --sparse=always {DATA} {DATA}.copy; systemctl kill -s CONT raftd")
+    pause_raftd(host)
+    host.shell(f"cp -a --sparse=always {DATA} {DATA}.copy; systemctl kill -s CONT raftd")
 
 
 def put_copy_back(host: Host) -> None:
@@ -54,9 +69,11 @@ def init_line(host: Host) -> str:
 
 
 def make_primary(cluster: Cluster, host: Host) -> None:
+    """patronictl needs the variables of Patroni's unit."""
+    line = ("env $(cat /etc/patroni_env.conf 2>/dev/null) "
+            f"patronictl -c /etc/patroni/config.yml switchover --candidate {host} --force")
     bring(cluster, "patroni", host, lambda _: wait_until(
-        lambda: "Successfully" in host.run("patronictl", "-c", "/etc/patroni/config.yml", "switchover", "--candidate",
-                                           host, "--force", check=False), 30, f"Patroni switches over to {host}"))
+        lambda: "Successfully" in host.run("sh", "-c", line, check=False), 30, f"Patroni switches over to {host}"))
 
 
 def await_row(cluster: Cluster) -> None:
