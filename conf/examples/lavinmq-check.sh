@@ -44,6 +44,20 @@ lease_of() {
 
 could_lead() { has_line "$in_sync" "$1" && has_line "$election" "$prefix/leader/$(lease_of "$1")"; }
 
+# LavinMQ's unit can override etcd_prefix. This sets prefix to that of a key `isr` which lists this node.
+find_prefix() {
+    [ -s "$data_dir/.clustering_id" ] || return 1
+    read -r id <"$data_dir/.clustering_id"
+    keys=$(raftctl -q list --keys-only) || fail "cannot read LavinMQ's keys"
+    while read -r key _; do
+        case $key in */isr) ;; *) continue ;; esac
+        case ,$(raftctl get "$key"), in *,"$id",*) prefix=${key%/isr} && return 0 ;; esac
+    done <<END
+$keys
+END
+    return 1
+}
+
 [ "$*" = before ] || [ "$*" = after ] || fail "usage: $0 before|after"
 [ ! -e "$ini" ] || [ -r "$ini" ] || fail "cannot read $ini. Run this command as root"
 data_dir=${LAVINMQ_DATADIR:-$(setting main data_dir /var/lib/lavinmq)}
@@ -56,7 +70,7 @@ unset) [ -e "$data_dir/.clustering_id" ] || exit 0 ;;
 *) exit 0 ;;
 esac
 keys=$(raftctl -q list --keys-only --limit 1 "$prefix/isr") || fail "cannot read LavinMQ's keys"
-[ -n "$keys" ] || exit 0
+[ -n "$keys" ] || find_prefix || exit 0
 
 own=$(cat "$data_dir/.clustering_id") || fail "cannot read LavinMQ's id in $data_dir"
 [ -n "$own" ] || fail "$data_dir/.clustering_id is empty, so LavinMQ's id is not known"

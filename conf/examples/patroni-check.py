@@ -2,12 +2,16 @@
 """patroni-check.py before|after - the standing check of `raftctl maintain` for Patroni. See etcd.md.
 
 before  The primary may go if a replica streams that could replace it. In synchronous mode, only a synchronous standby
-        could. A replica may go if there is a primary.
+        could. A replica may go if there is a primary. With synchronous_mode_strict, a host may go only if a primary and
+        a standby are left, because commits would hang otherwise. A standby cluster has no synchronous standbys, so
+        these modes do not apply to it.
 after   The host is back if it is the primary, or if it streams.
 
 maintain.d/patroni runs it for each configuration, which it names in PATRONICTL_CONFIG_FILE.
 It asks the members themselves, because their keys can be one loop_wait old.
 """
+from __future__ import annotations
+
 import json
 import os
 import ssl
@@ -56,10 +60,13 @@ def can_take_over(member: Json) -> bool:
             and tags.get("failover_priority", 1) > 0)
 
 
-def lack_of_successor(name: str, members: dict[str, Json], settings: Json) -> str | None:
+def is_on(setting: object) -> bool:
+    return str(setting).lower() in ("true", "on", "yes", "1", "quorum")
+
+
+def lack_of_successor(name: str, members: dict[str, Json], is_synchronous: bool) -> str | None:
     """Says why no replica would replace this primary."""
     able = [members[other] for other in streaming_from(members[name]) if can_take_over(members.get(other, {}))]
-    is_synchronous = str(settings.get("synchronous_mode")).lower() in ("true", "on", "yes", "1", "quorum")
     if members[name].get("pause"):
         return "Patroni is paused, so no replica would take over"
     if not able:
@@ -69,14 +76,31 @@ def lack_of_successor(name: str, members: dict[str, Json], settings: Json) -> st
     return None
 
 
+def lack_of_standby(name: str, primary: str, members: dict[str, Json]) -> str | None:
+    """Says why commits would hang without this host in strict mode. If the primary goes, a standby takes its place."""
+    standbys = {other for other in streaming_from(members[primary])
+                if other in members and not members[other].get("tags", {}).get("nosync")}
+    if (name == primary and len(standbys) < 2) or standbys == {name}:
+        return (f"commits would hang without {name}, because synchronous_mode_strict is on and no synchronous standby "
+                "would be left. Start another replica, or turn that setting off with patronictl edit-config")
+    return None
+
+
 def objection(name: str, members: dict[str, Json], settings: Json, is_before: bool) -> str | None:
+    if name not in members:
+        return f"{CONFIG} has the name {name}, but Patroni's members are {', '.join(members)}"
     primaries = [key for key, member in members.items() if member.get("role") in PRIMARY]
     if len(primaries) != 1:
         return f"Patroni has {len(primaries)} primaries"
-    if primaries != [name]:
+    primary = primaries[0]
+    if not is_before:
         streams = any(name in streaming_from(member) for member in members.values())
-        return None if is_before or streams else f"the replica {name} does not stream yet"
-    return lack_of_successor(name, members, settings) if is_before else None
+        return None if name == primary or streams else f"the replica {name} does not stream yet"
+    is_synchronous = is_on(settings.get("synchronous_mode")) and members[primary]["role"] != "standby_leader"
+    if name == primary and (reason := lack_of_successor(name, members, is_synchronous)):
+        return reason
+    is_strict = is_synchronous and is_on(settings.get("synchronous_mode_strict"))
+    return lack_of_standby(name, primary, members) if is_strict else None
 
 
 def main() -> str | None:

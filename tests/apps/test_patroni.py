@@ -14,7 +14,7 @@ import pytest
 
 import etcd
 import shipped
-from databases import LEADER_KEY, Databases, eventually
+from databases import LEADER_KEY, Databases, eventually, oldest_python
 from gateway import Client, b64
 from harness import ROOT, WITH_PARENT
 from maintenance import add_check, boot, maintain
@@ -231,35 +231,76 @@ def test_in_synchronous_mode_the_primary_goes_only_beside_a_synchronous_standby(
         assert databases.primary() is replica
 
 
-@pytest.mark.parametrize("primary, replica, mode, words", [
-    ({}, {}, False, ""), ({"pause": True}, {}, False, "is paused"), ({"replication": []}, {}, False, "no replica"),
-    ({}, {"watchdog_failed": True}, "off", "no replica"), ({}, {}, "quorum", "no synchronous standby"),
-    ({}, {"quorum_standby": True}, "quorum", "")])
-def test_the_standing_check_asks_each_member_with_tls(tmp_path, primary, replica, mode, words):
+def as_primary(*replicas, role="primary", **fields):
+    return {"role": role, "replication": [{"application_name": x, "state": "streaming"} for x in replicas], **fields}
+
+
+def as_replica(**fields):
+    return {"role": "replica", "state": "running", **fields}
+
+
+SYNCHRONOUS = {"synchronous_mode": True}
+STRICT = {**SYNCHRONOUS, "synchronous_mode_strict": True}
+
+
+@pytest.fixture(name="check")
+def _check(tmp_path):
+    """Returns a function that runs the check on the member a, against a mock of Patroni's API with TLS."""
     class Api(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             self.send_response(200)
             self.end_headers()
             self.wfile.write(json.dumps(answers[self.path]).encode())
 
-    def check(**ctl):
-        config = {"name": "a", "restapi": {"listen": address, "certfile": "any"}, "ctl": ctl}
+    def check(members, settings, *python, trusts=True):
+        answers.update({f"/{name}": member for name, member in members.items()})
+        answers["/config"] = settings
+        answers["/cluster"] = {"members": [{"name": name, "api_url": f"https://{address}/{name}"} for name in members]}
+        config = {"name": "a", "restapi": {"listen": address, "certfile": "any"},
+                  "ctl": {"cacert": str(tmp_path / "ca.crt")} if trusts else {}}
         (tmp_path / "config.yml").write_text(json.dumps(config))
-        return subprocess.run([shipped.share("patroni-check.py"), "before"], capture_output=True, text=True,
-                              env={**os.environ, "PATRONICTL_CONFIG_FILE": tmp_path / "config.yml"}, check=False)
+        return subprocess.run([*python, shipped.share("patroni-check.py"), "before"], capture_output=True,
+                              env={**os.environ, "PATRONICTL_CONFIG_FILE": tmp_path / "config.yml"}, text=True,
+                              check=False)
 
+    answers = {}
     subprocess.run([ROOT / "tests/lib/make-certs", tmp_path, "--cluster", "c", "--ids", "1"], check=True)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "1.crt", tmp_path / "1.key")
     with http.server.HTTPServer(("127.0.0.1", 0), Api) as server:
         server.socket = tls.wrap_socket(server.socket, server_side=True)
         address = f"127.0.0.1:{server.server_port}"
-        answers = {"/cluster": {"members": [{"name": name, "api_url": f"https://{address}/{name}"} for name in "ab"]},
-                   "/a": {"role": "primary", "replication": [{"application_name": "b", "state": "streaming"}],
-                          **primary},
-                   "/b": {"role": "replica", "state": "running", **replica}, "/config": {"synchronous_mode": mode}}
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        trusting, doubting = check(cacert=str(tmp_path / "ca.crt")), check()
+        yield check
         server.shutdown()
-    assert trusting.returncode == bool(words) and words in trusting.stderr
-    assert doubting.returncode and "CERTIFICATE_VERIFY_FAILED" in doubting.stderr
+
+
+@pytest.mark.parametrize("members, settings, words", [
+    ({"a": as_primary("b"), "b": as_replica()}, {}, ""),
+    ({"a": as_primary("b", pause=True), "b": as_replica()}, {}, "is paused"),
+    ({"a": as_primary(), "b": as_replica()}, {}, "no replica"),
+    ({"a": as_primary("b"), "b": as_replica(watchdog_failed=True)}, {"synchronous_mode": "off"}, "no replica"),
+    ({"a": as_primary("b"), "b": as_replica()}, {"synchronous_mode": "quorum"}, "no synchronous standby"),
+    ({"a": as_primary("b"), "b": as_replica(quorum_standby=True)}, {"synchronous_mode": "quorum"}, ""),
+    ({"a": as_primary("b", role="standby_leader"), "b": as_replica()}, SYNCHRONOUS, ""),
+    ({"a": as_replica(), "b": as_primary("a", role="standby_leader")}, STRICT, ""),
+    ({"a": as_replica(sync_standby=True), "b": as_primary("a")}, SYNCHRONOUS, ""),
+    ({"a": as_replica(sync_standby=True), "b": as_primary("a")}, STRICT, "commits would hang"),
+    ({"a": as_replica(sync_standby=True), "b": as_primary("a"), "c": as_replica()}, STRICT, "commits would hang"),
+    ({"a": as_replica(sync_standby=True), "b": as_primary("a", "c"), "c": as_replica()}, STRICT, ""),
+    ({"a": as_primary("b"), "b": as_replica(sync_standby=True)}, STRICT, "commits would hang"),
+    ({"a": as_primary("b", "c"), "b": as_replica(sync_standby=True), "c": as_replica()}, STRICT, ""),
+    ({"renamed": as_primary(), "b": as_replica()}, {}, "Patroni's members are renamed, b")])
+def test_the_standing_check_asks_each_member(check, members, settings, words):
+    done = check(members, settings)
+    assert done.returncode == bool(words) and words in done.stderr
+
+
+def test_the_standing_check_verifies_the_certificate(check):
+    done = check({"a": as_primary("b"), "b": as_replica()}, {}, trusts=False)
+    assert done.returncode and "CERTIFICATE_VERIFY_FAILED" in done.stderr
+
+
+def test_the_standing_check_runs_on_the_oldest_python(check):
+    done = check({"a": as_primary("b"), "b": as_replica()}, {}, oldest_python())
+    assert (done.returncode, done.stderr) == (0, "")

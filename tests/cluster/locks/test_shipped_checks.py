@@ -68,6 +68,22 @@ def test_the_check_of_patroni_applies_also_while_patroni_is_stopped(node, host, 
     assert "maintain.d/patroni fails" in objection(host)
 
 
+@pytest.mark.parametrize("text", ["scope: pg\n", "postgresql:\n  data_dir: /srv/pg\n"])
+def test_the_environment_of_patroni_may_set_its_namespace_and_scope(node, host, tmp_path, text):
+    (tmp_path / "patroni.yml").write_text(text)
+    assert not objection(host)
+    node.ok("put", "/own/pg/initialize", "1")
+    assert "maintain.d/patroni fails" in objection(host)
+
+
+def test_the_unit_of_lavinmq_may_set_its_prefix(node, host, tmp_path):
+    configure_lavinmq(tmp_path)
+    node.ok("put", "other/isr", "ab,b")
+    assert not objection(host)
+    node.ok("put", "own/isr", "b,a")
+    assert "the only one" in objection(host)
+
+
 def test_a_mistake_in_the_file_of_patroni_does_not_disable_the_check(node, host, tmp_path):
     node.ok("put", "/service/pg/config", "{}")
     (tmp_path / "patroni.yml").write_text("scope: pg\n", encoding="utf-8-sig")
