@@ -13,7 +13,7 @@ PATRONI = {"yaml": 'name: a\nscope: "15-main"  # of Debian\nnamespace: /postgres
 
 @pytest.fixture(name="host")
 def _host(node, tmp_path):
-    """Returns a function that runs the installed `maintain`, and returns its exit status and its output."""
+    """Returns a function that runs the installed `maintain`, and returns its stdout and its stderr."""
     raftctl = install_shipped_checks(tmp_path / "usr")
     (tmp_path / "patroni.yml").touch()
     variables = {**environment(node), "LAVINMQ_CONFIGURATION_DIRECTORY": str(tmp_path),
@@ -21,13 +21,15 @@ def _host(node, tmp_path):
 
     def maintain(*words):
         done = subprocess.run([raftctl, "-s", node.sock, "maintain", *words], env=variables, text=True, check=False,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        return done.returncode, done.stdout
+                              capture_output=True)
+        return done.stdout, done.stderr
     return maintain
 
 
 def objection(host):
-    obstacles = json.loads(host("--dry-run", "--json")[1])["obstacles"]
+    report, notes = host("--dry-run", "--json")
+    assert report, notes
+    obstacles = json.loads(report)["obstacles"]
     return "".join(obstacle["message"] for obstacle in obstacles if obstacle["name"] == "check")
 
 
@@ -122,4 +124,4 @@ def test_a_check_that_does_not_apply_needs_only_sh(node, tmp_path, is_configured
 
 def test_checks_that_do_not_apply_do_not_hide_the_warning_about_other_applications(node, host):
     node.ok("put", "app/member", "v", "--ttl", "100s")
-    assert "no check says whether its data is in sync" in host("--force")[1]
+    assert "no check says whether its data is in sync" in "".join(host("--force"))
