@@ -29,6 +29,7 @@ child=
 held=
 stream= # the curl that announces this sidecar
 deadline=0
+etag='' polled=0 # of the last long poll
 trouble= # why the last request failed
 
 now() { # milliseconds since boot
@@ -116,8 +117,11 @@ while :; do
         sleep "$(seconds $((lease / 4)))"
     elif [ "$leads" = false ]; then
         lose "this node does not lead"
+        # If the last poll has ended early without a change, raftd has refused it, as above max_watchers.
+        [ "$(field etag)" != "$etag" ] || [ "$sent" -ge $((polled + 1000)) ] || sleep 1
+        etag=$(field etag) polled=$(now)
         # In the background, because a shell handles no signal while it waits for a foreground process.
-        ask 40000 --data-urlencode wait=30s --data-urlencode "after=$(field etag)" >/dev/null &
+        ask 40000 --data-urlencode wait=30s --data-urlencode "after=$etag" >/dev/null &
         poll=$!
         wait "$poll" || sleep 1
         poll=

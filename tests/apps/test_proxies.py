@@ -1,6 +1,7 @@
 """Both HTTP ports behind nginx and HAProxy: with a bare proxy_pass, and with the lines of docs/api.md."""
 import contextlib
 import http.client
+import json
 import re
 import shutil
 import socket
@@ -123,3 +124,31 @@ def test_the_lines_of_the_page(make_cluster, tmp_path, program, https):
         assert client.receive().obj["fence"] > held["fence"]
 
         check_streams_and_their_end(node, address, "stop")
+
+
+def test_a_long_poll_waits_on_every_member(make_cluster):
+    """HAProxy sends each request to the next member."""
+    cluster = make_cluster(3, options=CALM).formed()
+    text = ("defaults\n mode http\n timeout connect 5s\n timeout client 60s\n timeout server 60s\n"
+            "listen raftd\n bind 10.0.0.9:2379\n balance roundrobin\n"
+            + "".join(f" server n{node.id} {node.http}\n" for node in cluster))
+    leader = cluster.leader()
+    wait_until(lambda: leader.get("/health/leader").status == 200, 20, "the leader may act")
+    with proxy("haproxy", leader, text) as address:
+        def ask(query=""):
+            with contextlib.closing(http.client.HTTPConnection(address, timeout=30)) as connection:
+                connection.request("GET", f"/v1/leader?{query}")
+                response = connection.getresponse()
+                return response.status, json.loads(response.read() or "null")
+
+        etags = {told["node"]: told["etag"] for _, told in (ask() for _ in cluster)}
+        assert len(etags) == 3
+        for etag in etags.values():
+            assert [ask(f"wait=50ms&after={etag}")[0] for _ in cluster] == [304] * 3
+        for query, name in (("wait=30s", "wait"), (f"wait=30s&etag={etags[1]}", "etag"), ("wait=30s&after=7", "after")):
+            status, told = ask(query)
+            assert status == 400 and told["error"]["message"].startswith(name), query
+        successor = leader.ok("step-down")["to"]
+        cluster.leader()
+        for etag in etags.values():
+            assert [ask(f"wait=30s&after={etag}")[1]["leader"]["id"] for _ in cluster] == [successor] * 3

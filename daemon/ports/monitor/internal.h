@@ -55,6 +55,9 @@ extern const char monitor_page_policy[];   /* its Content-Security-Policy */
 /* routes.c */
 void monitor_routes_run(struct monitor_call *call);
 
+/* poll.c: answers a request to /v1/leader, now or after a change. */
+void monitor_poll_run(struct monitor *m, struct monitor_call *call);
+
 /* replies.c: these answer a request and free the call. Without content, `type` and `body` are
  * NULL. */
 void monitor_reply(struct monitor_call *call, int status, const char *type, const struct buf *body);

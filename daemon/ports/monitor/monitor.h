@@ -33,8 +33,18 @@ enum {
     MONITOR_WAIT_MAX_MS = 600000, /* the longest ?wait= */
 };
 
+/* An etag has three parts, so that a poll also waits if a load balancer sends it to another member:
+ * a hash of what all members say about the leader, the id of the member, and that member's own state. */
+enum { MONITOR_ETAG_LEADER_SHIFT = 32, MONITOR_ETAG_MEMBER_SHIFT = 16 };
+
+static inline uint64_t monitor_etag(uint32_t leader, uint16_t member, uint16_t own_state)
+{
+    return (uint64_t)leader << MONITOR_ETAG_LEADER_SHIFT |
+           (uint64_t)member << MONITOR_ETAG_MEMBER_SHIFT | own_state;
+}
+
 struct monitor_state { /* what this node knows of the leader now */
-    uint64_t etag;     /* changes when anything but times changes */
+    uint64_t etag;     /* of monitor_etag(); changes when anything but times changes */
     bool is_known;     /* a leader is known */
     bool is_leader;    /* this node may claim to lead */
     bool is_follower;

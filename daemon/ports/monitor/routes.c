@@ -3,7 +3,6 @@
 #include "base/units.h"
 #include "ports/monitor/internal.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -125,96 +124,6 @@ void monitor_answer_lock(struct monitor_call *call, bool is_held_here, const cha
     m->body.size = 0;
     buf_printf(&m->body, "%s\n", line);
     monitor_reply(call, is_held_here ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
-}
-
-/* Does the text name the state with this etag? It may be W/"b24f..." (proxies that compress
- * change it to this), "b24f..." or only the digits, with blanks around it. */
-static bool is_etag(const char *text, size_t size, uint64_t etag)
-{
-    static const struct {
-        size_t from, size;
-    } forms[] = {{0, 20}, {2, 18}, {3, 16}};
-    char weak[24];
-
-    (void)snprintf(weak, sizeof weak, "W/\"%016" PRIx64 "\"", etag);
-    for (; size && strchr(" \t", text[0]); text++, size--) {
-    }
-    for (; size && strchr(" \t", text[size - 1]); size--) {
-    }
-    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
-        if (size == forms[i].size && strncasecmp(text, weak + forms[i].from, size) == 0) {
-            return true;
-        }
-    }
-    return size == 1 && text[0] == '*';
-}
-
-/* `tags` is a list as in If-None-Match. */
-static bool has_etag(const char *tags, uint64_t etag)
-{
-    size_t size = strcspn(tags, ",");
-
-    while (!is_etag(tags, size, etag)) {
-        if (!tags[size]) {
-            return false;
-        }
-        tags += size + 1;
-        size = strcspn(tags, ",");
-    }
-    return true;
-}
-
-struct wish {      /* of a request to /v1/leader */
-    bool is_known; /* the client knows this state */
-    uint64_t wait_ms;
-};
-
-/* These two return NULL, or what is wrong with the request. */
-static const char *parse_wait(const char *text, uint64_t *ms)
-{
-    if (units_parse_duration(text, ms)) {
-        return "wait: a time with a unit, as in wait=30s or wait=500ms";
-    }
-    return *ms > MONITOR_WAIT_MAX_MS ? "wait: at most 10m; then ask again" : NULL;
-}
-
-static const char *parse_wish(const struct monitor_call *call, uint64_t etag, struct wish *out)
-{
-    const char *tags = http_header(call->request, "If-None-Match");
-    const char *rest = http_query(call->request);
-    const char *wrong = NULL;
-    struct buf name = BUF_INIT;
-    struct buf value = BUF_INIT;
-
-    out->is_known = tags && has_etag(tags, etag);
-    for (const char *pair = rest; !wrong && http_query_next(&rest, &name, &value); pair = rest) {
-        if (name.size == 0 || !memchr(pair, '=', (size_t)(rest - pair))) {
-            wrong = "the query is invalid: write name=value, with & between them";
-        } else if (strcasecmp(buf_str(&name), "after") == 0) {
-            out->is_known = has_etag(buf_str(&value), etag);
-        } else if (strcasecmp(buf_str(&name), "wait") == 0) {
-            wrong = parse_wait(buf_str(&value), &out->wait_ms);
-        }
-    }
-    buf_done(&name);
-    buf_done(&value);
-    return wrong;
-}
-
-static void run_leader(struct monitor *m, struct monitor_call *call)
-{
-    struct wish wish = {.is_known = false};
-    const char *wrong = parse_wish(call, m->state.etag, &wish);
-
-    if (wrong) {
-        monitor_reply_error(call, 400, -RD_EINVALID, wrong);
-    } else if (!wish.is_known) {
-        monitor_reply_leader(call);
-    } else if (wish.wait_ms == 0) {
-        monitor_reply_unchanged(call);
-    } else {
-        monitor_watchers_wait(m, call, wish.wait_ms);
-    }
 }
 
 /* A browser or a proxy on this host asks for a page or a client that may be anywhere. */
@@ -358,17 +267,17 @@ static const struct monitor_route routes[] = {
      PARAMETERS({"name", HTTP_STRING,
                  "The name of the lock: 1 to 463 bytes. A slash may be written as / or as %2F.",
                  HTTP_IN_PATH, true})},
-    {"/v1/leader", run_leader, "getLeader",
+    {"/v1/leader", monitor_poll_run, "getLeader",
      "The leader, and whether this node may act as leader, for how long and with which fence. "
      "503 with the same body when no leader is known. With `?wait=30s&after=ETAG` it waits "
      "until the state differs from that of ETAG, and answers 304 if the time ends first.",
      OUTCOMES(SUCCESS("Leadership"), {304, "", .help = "The state is still that of the etag."}, INVALID,
               {503, "Leadership Refusal",
                .help = "No leader is known. Or `too_large`: max_watchers clients wait or stream."}),
-     PARAMETERS({"after", HTTP_STRING, .help = "The etag of the state that the client has."},
+     PARAMETERS({"after", HTTP_STRING, .help = "The etag of the state that the client has. With the etag of another member, only the leader and the term are compared. An empty value gets an answer at once."},
                 {"wait", HTTP_STRING,
                  .help = "How long the request waits for another state: a time with a unit, as in 30s, "
-                         "of at most 10m. The default is 0s."},
+                         "of at most 10m. It needs `after`. The default is 0s."},
                 {"If-None-Match", HTTP_STRING, "The same as `after`.", HTTP_IN_HEADER, false})},
     {"/v1/watch", run_watch, "watchLeader",
      "The state of /v1/leader now and at each change, with a heartbeat three times per lease. It has "
@@ -416,8 +325,10 @@ bool monitor_operation_at(size_t index, struct http_operation *out)
         return false;
     }
     const struct monitor_route *route = &routes[index];
-    *out = (struct http_operation){
-        .verb = "GET", .id = route->id, .help = route->help, .has_etag = route->run == run_leader};
+    *out = (struct http_operation){.verb = "GET",
+                                   .id = route->id,
+                                   .help = route->help,
+                                   .has_etag = route->run == monitor_poll_run};
     (void)snprintf(out->path, sizeof out->path, "%s", route->path);
     for (size_t i = 0; route->parameters && route->parameters[i].name; i++) {
         rd_assert(i < HTTP_PARAMETERS_MAX);
@@ -484,6 +395,11 @@ void monitor_routes_run(struct monitor_call *call)
         monitor_reply_error(call, 400, -RD_EINVALID,
                             "this path takes no ?lock=: ask " LOCK_PATH "/NAME whether the lock "
                             "is held through this node");
+    } else if (route->run != monitor_poll_run && route->run != run_watch &&
+               http_query_has(call->request, "wait")) {
+        monitor_reply_error(call, 400, -RD_EINVALID,
+                            "this path takes no ?wait=: only /v1/leader waits for a change, and "
+                            "/v1/watch reports each one");
     } else {
         call->monitor->body.size = 0;
         route->run(call->monitor, call);

@@ -69,6 +69,8 @@ static void put_ready(void *server, bool verbose, struct buf *out)
 
 /* ---- The leader ---- */
 
+static const char no_quorum[] = "no_quorum";
+
 /* Why no leader is known, as a word for programs; NULL: one is known. */
 static const char *no_leader_word(const struct server *s, const struct node_public *p)
 {
@@ -97,24 +99,36 @@ static const char *no_leader_word(const struct server *s, const struct node_publ
     case NODE_CANDIDATE:
         break;
     }
-    return node_voters_reachable(s->node, s->now) < need ? "no_quorum" : "electing";
+    return node_voters_reachable(s->node, s->now) < need ? no_quorum : "electing";
 }
 
-/* A hash of all values that a client acts on, without those that always change. */
+/* Returns a hash of the part of /v1/leader that is equal on all members that follow one leader.
+ * Members without a leader may be in different terms, so the term counts only as the fence. */
+static uint32_t leader_hash(const struct node_public *p, const struct report_web *web)
+{
+    const struct node_public shared = {.leader = p->leader, .fence = p->fence};
+    struct buf text = BUF_INIT;
+
+    report_web(&text, &shared,
+               &(struct report_web){.cluster = web->cluster, .leader = web->leader});
+    const uint64_t hash = hash64(0, text.data, text.size);
+    buf_done(&text);
+    return (uint32_t)hash;
+}
+
+/* Covers all values that a client acts on, without those that always change. The member's own state
+ * is not hashed, so that no collision can hide the end of its leadership. */
 static uint64_t etag_of(const struct server *s, const struct node_public *p,
                         const struct report_web *web)
 {
+    static_assert(NODE_REMOVED < 16, "the state has four bits");
+    const bool lacks_quorum = web->word == no_quorum;
     struct node_public steady = *p;
-    struct report_web same = *web;
-    struct buf text = BUF_INIT;
 
     show_steady(&steady);
-    steady.reason[0] = 0;
-    same.etag = 0;
-    report_web(&text, &steady, &same);
-    uint64_t hash = hash64(s->config->node_id, text.data, text.size);
-    buf_done(&text);
-    return hash ? hash : 1;
+    const uint64_t own_state =
+        p->term << 6 | (uint64_t)steady.state << 2 | (uint64_t)lacks_quorum << 1 | p->is_leader;
+    return monitor_etag(leader_hash(p, web), (uint16_t)s->config->node_id, (uint16_t)own_state);
 }
 
 static void look(const struct server *s, struct node_public *p, struct report_web *web)

@@ -141,7 +141,7 @@ def test_long_poll(three):
     assert (answer.status, answer.text) == (304, "")
     assert answer.headers["ETag"] == f'"{etag}"'
     assert time.monotonic() - began >= 0.299, "raftd counts whole milliseconds"
-    assert node.get("/v1/leader?wait=60s&after=ffff").status == 200, "another state is answered at once"
+    assert node.get("/v1/leader?wait=60s&after=000000000000ffff").status == 200, "another state is answered at once"
     connection = UnixHTTPConnection(node.http_sock, 20 * SLOWDOWN)
     connection.request("GET", f"/v1/leader?wait=10m&after=%22{etag}%22")
     wait_until(lambda: metrics(node)["raftd_http_watchers"] == 1, 10, "the request waits")
@@ -150,6 +150,18 @@ def test_long_poll(three):
     told = json.loads(response.read())
     assert response.status in (200, 503) and told["etag"] != etag
     connection.close()
+
+
+def test_a_poll_ends_when_its_member_stops_leading(three):
+    leader = three.leader()
+    before = wait_until(lambda: (told := leader.get("/v1/leader").obj)["is_leader"] and told, 20, "it may act")
+    connection = UnixHTTPConnection(leader.http_sock, 20 * SLOWDOWN)
+    connection.request("GET", f"/v1/leader?wait=10m&after={before['etag']}")
+    wait_until(lambda: metrics(leader)["raftd_http_watchers"] == 1, 10, "the request waits")
+    leader.ok("step-down")
+    after = json.loads(connection.getresponse().read())
+    connection.close()
+    assert not after["is_leader"]
 
 
 def test_stream(three):

@@ -9,6 +9,7 @@ import pytest
 from example_sidecars import Shell, load_sidecar
 from harness import CALM, wait_until
 from needs import needs_program
+from views import metrics
 
 
 class Watched:
@@ -141,6 +142,16 @@ def test_sidecars_say_once_why_raftd_does_not_answer(make_cluster, caplog):
     finally:
         shell.close()
     assert caplog.text.count("raftd is elsewhere") == shell.said.count("raftd is elsewhere") == 1
+
+
+def test_the_shell_sidecar_pauses_if_its_poll_is_refused(make_cluster):
+    node = make_cluster(3, options={"http.max_watchers": 0})[1].start()  # alone, so it does not lead
+    began, shell = time.monotonic(), Shell(f"http://{node.http}")
+    try:
+        wait_until(lambda: metrics(node)["raftd_http_refused_total"] >= 6, 30, "it has asked three times")
+    finally:
+        shell.close()
+    assert time.monotonic() - began >= 1
 
 
 class Wrong(http.server.BaseHTTPRequestHandler):

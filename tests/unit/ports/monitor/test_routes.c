@@ -194,7 +194,9 @@ static void test_etags(void **state)
         {"000000000000abcd0", 200},
         {"%22000000000000abcd", 200},
         {"%22000000000000ABCD%22", 304},
-        {"000000000000abce", 200},
+        {"000000000000abce", 200}, /* this member's own state has changed */
+        {"000000000001abce", 304}, /* another member, with the same leader */
+        {"000000010001abcd", 200}, /* another member, with another leader */
         {"", 200},
         {"nonsense", 200},
         {"%00", 200},
@@ -269,8 +271,38 @@ static void test_waits_that_are_refused(void **state)
     assert_int_equal(a.status, 400);
     client_get(&c, "/v1/leader?after=000000000000abcd&wait=0s", &a);
     assert_int_equal(a.status, 304);
-    client_get(&c, "/v1/leader?after=1&wait=10m", &a);
+    client_get(&c, "/v1/leader?after=0000000000000001&wait=10m", &a);
     assert_int_equal(a.status, 200);
+    client_close(&c);
+}
+
+static void test_polls_that_could_never_wait(void **state)
+{
+    static const struct {
+        const char *path, *mistake;
+    } rows[] = {
+        {"/v1/leader?wait=30s", "wait: "},
+        {"/v1/leader?wait=30s&after=7", "after or If-None-Match: "},
+        {"/v1/leader?wait=30s&etag=000000000000abcd", "etag: "},
+        {"/v1/leader?after=000000000000abcd&timeout=30s", "timeout: "},
+        {"/v1/leader?index=7", "index: "},
+        {"/v1/leader?a%ff%00=7", "a??: "},
+        {"/v1/status?wait=30s", "no ?wait="},
+        {"/health/lock/m?wait=30s&after=7", "no ?wait="},
+        {"/v1/leader?wait=30s&after=", NULL}, /* the client has no etag yet */
+        {"/v1/leader?wait=30s&after=null", NULL},
+        {"/v1/leader?wait=0s", NULL},
+    };
+    struct client c = client_open(*state);
+    struct answer a;
+
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        client_get(&c, rows[i].path, &a);
+        if (a.status != (rows[i].mistake ? 400 : 200) ||
+            !strstr(a.body, rows[i].mistake ? rows[i].mistake : LEADER_JSON)) {
+            fail_msg("%s: %d %s", rows[i].path, a.status, a.body);
+        }
+    }
     client_close(&c);
 }
 
@@ -355,6 +387,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_whole_uri, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_readiness, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_methods_and_unknown_paths, fixture_setup,
+                                        fixture_teardown),
+        cmocka_unit_test_setup_teardown(test_polls_that_could_never_wait, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(test_etags, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(test_etags_of_headers, fixture_setup, fixture_teardown),

@@ -152,7 +152,7 @@ static void test_limit_of_watchers(void **state)
     client_get(&c, "/v1/leader?after=000000000000abcd&wait=1s", &a);
     assert_int_equal(a.status, 503);
     assert_int_equal(fixture_stats(f).refused, 2);
-    client_get(&c, "/v1/leader?after=1&wait=1s", &a); /* it does not wait */
+    client_get(&c, "/v1/leader?after=0000000000000001&wait=1s", &a); /* it does not wait */
     assert_int_equal(a.status, 200);
     client_close(&some[0]);
     client_close(&some[1]);
