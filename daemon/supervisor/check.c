@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/minmax.h"
 #include "supervisor/lockfile/lock_file.h"
+#include "supervisor/lockfile/script_text.h"
 #include "supervisor/program.h"
 
 enum {
@@ -11,6 +13,9 @@ enum {
     FIRST_MS = 500,    /* a standby enters the line after this time, even without a result */
     AGAIN_MS = 1000,   /* between two starts of a standby's checker */
     REFUSAL_MS = 3000, /* for a planned move to see why --ready has failed, also on slow disks */
+    /* The default of --check-start for a lock that follows the leader. No member leads while the
+     * applications stop for a hand-over, so it is longer than their grace period. */
+    FOLLOW_MS = ADMIN_GRACE_DEFAULT_MS + 30000,
 };
 
 static const char has_died[] = "the process exec-check, which runs the check, has died";
@@ -93,7 +98,7 @@ static void begin_checks(struct check *c, const struct resource_context *context
         resource_report_error(r, EVENT_FAILED)->status = SUPERVISOR_LOST;
         resource_report_cause(r, &not_run);
     } else if (!context->supervisor->tenure.runs) {
-        resource_report(r, EVENT_UP)->is_starting = !c->task.has_passed;
+        resource_report(r, EVENT_UP)->is_starting = !c->task.has_passed && !c->task.follows_leader;
     }
 }
 
@@ -291,6 +296,10 @@ static struct fitness judge(struct resource *r, struct resource_context *context
         follow_consultation(c, context);
         return result;
     }
+    if (c->task.follows_leader) {
+        context->fitness.leads = result.verdict == FITNESS_FIT;
+        return (struct fitness){.verdict = FITNESS_FIT};
+    }
     if (is_unknown && mono_now_ms() < c->started_at + FIRST_MS) {
         return result;
     }
@@ -331,6 +340,23 @@ static const char *script_of(enum checker_mode mode, const struct invocation *in
     return inv->text[mode == CHECKER_OF_READINESS ? OPT_READY : OPT_CHECK];
 }
 
+bool check_follows_leader(const struct invocation *inv)
+{
+    const char *script = script_of(CHECKER_OF_STANDBY, inv);
+
+    return script && script_is_leader_check(script);
+}
+
+/* The contestant on the new leader asks for the lock by itself. So a holder that does not lead
+ * reports a failure only if that has not happened within --check-start. */
+static void allow_for_hand_over(struct check_rules *rules, const struct invocation *inv)
+{
+    const uint64_t allowed_ms = options_number(inv, OPT_CHECK_START, FOLLOW_MS);
+
+    rules->failures = max_u64(rules->failures, allowed_ms / rules->interval_ms);
+    rules->start_ms = 0;
+}
+
 static void reload(struct resource *r, struct resource_context *context)
 {
     static struct check next; /* large */
@@ -342,6 +368,7 @@ static void reload(struct resource *r, struct resource_context *context)
                          memcmp(&c->task.rules, &next.task.rules, sizeof next.task.rules) == 0;
     c->task.script = next.task.script;
     c->task.rules = next.task.rules;
+    c->task.follows_leader = next.task.follows_leader;
     if (!is_same) {
         replace_checker(c);
     }
@@ -383,6 +410,10 @@ int check_open(struct check *c, enum checker_mode mode, const struct invocation 
             return lock_file_blame(inv, inv->line[id], e);
         }
         *settings[i].value = options_number(inv, id, *settings[i].value);
+    }
+    if (mode != CHECKER_OF_READINESS && check_follows_leader(inv)) {
+        c->task.follows_leader = true;
+        allow_for_hand_over(&c->task.rules, inv);
     }
     return 0;
 }

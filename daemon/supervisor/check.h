@@ -25,6 +25,10 @@ struct check {
     bool is_outdated; /* the checker is from before a reload or an undrain, and is ending */
 };
 
+/* Returns true if the lock follows the leader: it has neither a program nor units, and its check is
+ * `raftctl is-leader`. That check then says where the lock belongs, and not whether a host works. */
+bool check_follows_leader(const struct invocation *inv);
+
 /* Reads the options. Without a script, it is idle until a reload. 0, or -RD_EUSAGE. */
 int check_open(struct check *c, enum checker_mode mode, const struct invocation *inv,
                struct ctl_error *e);

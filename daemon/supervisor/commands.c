@@ -294,9 +294,10 @@ static uint64_t doubt_ms_of(const struct invocation *inv)
     const struct check_rules *rules = &standby.task.rules;
 
     (void)check_open(&standby, CHECKER_OF_STANDBY, inv, &standby.resource.error);
-    return standby.task.script ? max_u64(rules->interval_ms + rules->timeout_ms + NOTE_MS,
-                                         options_number(inv, OPT_CHECK_START, 0))
-                               : 0;
+    return standby.task.script && !standby.task.follows_leader
+               ? max_u64(rules->interval_ms + rules->timeout_ms + NOTE_MS,
+                         options_number(inv, OPT_CHECK_START, 0))
+               : 0;
 }
 
 /* The part of the plan that a reload can change. The same value keeps its blob. */
@@ -316,6 +317,7 @@ static void tune(void *holding)
     blob_unref(is_same ? value : old);
     h->plan.settings.consults = inv->set[OPT_ATTACH] || inv->set[OPT_READY];
     h->plan.settings.has_ready = inv->set[OPT_READY];
+    h->plan.settings.follows_leader = check_follows_leader(inv);
     facts->note_flags =
         NOTE_ABILITIES | (is_service ? NOTE_SERVICE : 0U) |
         (h->plan.settings.consults ? NOTE_CONSULTS : 0U) |

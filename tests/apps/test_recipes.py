@@ -12,6 +12,7 @@ import threading
 from exec_jobs import Exec
 from harness import CALM, RAFTCTL, ROOT, SLOWDOWN, enter_network, new_network, wait_until
 from lan import BRIDGE_ADDRESS, ip
+from maintenance import maintain
 from provider import PORT, Provider
 from recipe_page import PAGE, recipe
 from sites import Site
@@ -98,3 +99,57 @@ def test_an_address_in_a_cloud(make_cluster):
         provider.is_down = True
         answer = servers[0].run("/etc/raftd/provider where")
         assert answer.returncode != 0 and not answer.stdout
+
+
+def start_leader_ip(server, *more):
+    """Follows the recipe on one host. `more` has further lines for the lock's file."""
+    assert server.run(recipe("leader-ip")).returncode == 0
+    path = server.etc / "locks/leader-ip.conf"
+    path.write_text(path.read_text() + "".join(f"{line}\n" for line in more))
+    return server.site.enter_context(Exec(server.node, options=("--config", path), lock="leader-ip",
+                                          prefix=server.host.inside, env=server.env))
+
+
+def until_on_leader(site, hosts=3):
+    """Waits until the leader has the address and all hosts are in the queue. Returns the leader."""
+    leader = site.cluster.leader()
+    site.until_on(leader.id)
+    wait_until(lambda: len(leader.ok("list", "leader-ip/")["kvs"]) == hosts
+               and leader.ctl("is-leader", "--lock", "leader-ip").obj["state"] == "held", 30, "the lock is at rest")
+    return leader
+
+
+def test_a_virtual_ip_on_the_leader(make_cluster):
+    with Site(make_cluster(3, options=CALM).formed()) as site:
+        servers = [Server(site, number) for number in site.hosts]
+        for server in servers:
+            start_leader_ip(server)
+        for _ in range(5):  # as many failures would make it FLAPPING
+            before = until_on_leader(site)
+            assert servers[0].run(recipe("leader-ip-try")).returncode == 0
+            assert site.cluster.leader() is not before
+        leader = until_on_leader(site)
+        maintain(leader, "--wait-timeout", "20s", "--", "true").ends()
+        successor = until_on_leader(site)
+        assert successor is not leader
+        changes = successor.ok("history", "--lock", "leader-ip")["changes"]
+        assert {change["cause"] for change in changes} <= {"acquired", "moved", "released"}, changes
+        assert not successor.ok("locks")["locks"][0].get("flapping")
+        wait_until(lambda: not successor.status()["problems"], 10, "there is no problem")
+        for node in site.cluster:
+            history = node.ok("history", "--all")
+            assert not history["failures"] and not history["past_problems"], history
+
+
+def test_a_virtual_ip_that_cannot_reach_the_leader_is_reported(make_cluster):
+    with Site(make_cluster(3, options=CALM).formed()) as site:
+        leader = site.cluster.leader()
+        for node in site.cluster.others(leader):
+            start_leader_ip(Server(site, node.id), "check-start = 0", "check-failures = 1")
+        wait_until(lambda: any(lock.get("failing") and lock["waiting_members"] for lock in leader.ok("locks")["locks"]),
+                   30, "the holder reports its check")
+        wait_until(lambda: any(problem["subject"] == "leader-ip" for problem in leader.status()["problems"]), 30,
+                   "status lists the lock")
+        start_leader_ip(Server(site, leader.id))
+        until_on_leader(site)
+        assert len(site.stays()) == 2, "the followers have not passed the address around"

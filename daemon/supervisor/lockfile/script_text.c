@@ -124,6 +124,24 @@ const char *script_read_step(const char *text, struct script_step *s)
     return rest ? rest : "";
 }
 
+bool script_is_leader_check(const char *script)
+{
+    struct script_step step;
+    bool asks = false;
+
+    if (script_read_step(script, &step)[0] || step.count == 0) {
+        return false;
+    }
+    for (uint32_t i = 1; i < step.count; i++) {
+        if (strncmp(step.words[i], "--lock", strlen("--lock")) == 0) {
+            return false;
+        }
+        asks |= strcmp(step.words[i], "is-leader") == 0;
+    }
+    const char *slash = strrchr(step.words[0], '/');
+    return asks && strcmp(slash ? slash + 1 : step.words[0], "raftctl") == 0;
+}
+
 static bool names_arguments(const char *script, const char *end)
 {
     for (const char *at = strchr(script, '$'); at && at < end; at = strchr(at + 1, '$')) {

@@ -27,6 +27,10 @@ struct script_step {
 /* Reads the first simple command of the text, and returns the text after it. */
 const char *script_read_step(const char *text, struct script_step *s);
 
+/* Returns true if the script is a single `raftctl is-leader` that asks about the leadership, and not
+ * about a lock. */
+bool script_is_leader_check(const char *script);
+
 /* Appends the script without the comment at its end. With `has_arguments`, it also appends "$@",
  * as keepalived does, unless the script names its arguments. Returns whether it has done so. */
 bool script_put_command(const char *script, bool has_arguments, struct buf *out);

@@ -195,7 +195,7 @@ static void tell(struct checker *c, enum check_verdict verdict, const struct out
     const struct checker_task *t = &c->task;
     bool is_first = verdict == CHECK_EXCUSED && !c->told;
 
-    if (verdict == CHECK_SUSPECT) {
+    if (verdict == CHECK_SUSPECT && (!t->follows_leader || cannot_run(o))) {
         ctl_warn(t->name, "the check failed (%" PRIu64 " of %" PRIu64 "): %s", c->plan.failures,
                  t->rules.failures, o->why);
     } else if (is_first && cannot_run(o)) {

@@ -33,7 +33,8 @@ struct checker_task { /* all borrowed */
     struct check_rules rules;
     uint64_t began; /* these two continue the plan of an earlier checker; 0: there was none */
     bool has_passed;
-    bool keeps_daemons; /* the lock guards no process */
+    bool keeps_daemons;  /* the lock guards no process */
+    bool follows_leader; /* the script asks whether this member leads, so a "no" is no fault */
 };
 
 enum checker_news { CHECKER_PASSED, CHECKER_AILS, CHECKER_FAILED };

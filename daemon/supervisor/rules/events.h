@@ -112,6 +112,7 @@ struct new_settings {
     bool consults, has_ready;    /* the same */
     bool has_new_value;
     uint64_t planned_grace_ms; /* as in struct supervisor_settings */
+    bool follows_leader;       /* the same */
 };
 
 enum event_type {
@@ -154,6 +155,7 @@ struct supervisor_event {
     uint32_t resource;
     const char *doubt; /* EVENT_FITNESS: why the check fails on this standby; NULL: it does not */
     bool has_passed;   /* EVENT_FITNESS: that check has passed, and not only at its first run */
+    bool leads;        /* EVENT_FITNESS: the check of a lock that follows the leader passes */
     /* EVENT_FITNESS: it has failed, and not only at its first run. EVENT_AILS: it has failed as
      * often as a holder's check may. The checks go on */
     bool has_failed;

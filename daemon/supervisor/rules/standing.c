@@ -113,11 +113,22 @@ static void take_consultation(const struct step *x)
     }
 }
 
+/* A contestant whose member has become the leader asks for the lock at once. */
+static void take_leadership(const struct step *x)
+{
+    if (x->t->leads != x->in->leads) {
+        x->t->leads = x->in->leads;
+        x->t->request = (struct retry){0};
+        deadline_wake(&x->t->deadline);
+    }
+}
+
 struct fitness standing_take_fitness(const struct step *x)
 {
     struct supervisor *s = x->s;
 
     take_doubt(x);
+    take_leadership(x);
     mind_recovery(x);
     take_leftover(x);
     take_consultation(x);
@@ -149,6 +160,39 @@ static bool awaits_provider(const struct step *x)
     return x->s->consulted != x->s->consultation;
 }
 
+/* Requests a move of the lock to this member. Returns false if the provider has to answer first. */
+static bool ask_for_lock(const struct step *x, const char *why)
+{
+    if (awaits_provider(x)) {
+        return false;
+    }
+    STEP_NOTE(x, "this member %s, so it asks for the lock", why);
+    step_send(x, (struct query){
+                     .type = QUERY_MOVE_LOCK, .lease = x->t->lease, .fence = x->in->answer.fence});
+    return true;
+}
+
+/* Moves a lock that follows the leader to this member, if it leads. This is a planned move, so the
+ * previous holder has not failed. raftd may refuse, and the request is then repeated with a back-off. */
+static void follow_leader(const struct step *x)
+{
+    const struct answer *a = &x->in->answer;
+    struct tenure *t = x->t;
+
+    if (!t->leads || a->holds || a->is_asked || x->s->phase != PHASE_WAITING) {
+        t->has_consulted = false;
+        return;
+    }
+    if (x->now >= t->request.at) {
+        if (!ask_for_lock(x, "leads")) {
+            return;
+        }
+        (void)retry_later(&t->request, x->now, PAUSE_MS_MIN, PAUSE_MS_MAX);
+    }
+    t->has_consulted = false;
+    deadline_ask_by(&t->deadline, t->request.at);
+}
+
 /* It asks again after the same time, because raftd may refuse. */
 static void mind_preference(const struct step *x)
 {
@@ -162,11 +206,9 @@ static void mind_preference(const struct step *x)
         return;
     }
     if (x->now >= t->fit_since + wait_ms) {
-        if (awaits_provider(x)) {
+        if (!ask_for_lock(x, "is preferred")) {
             return;
         }
-        STEP_NOTE(x, "this member is preferred, so it asks for the lock");
-        step_send(x, (struct query){.type = QUERY_MOVE_LOCK, .lease = t->lease, .fence = a->fence});
         t->fit_since = x->now;
     } else if (a->failures && !t->told_delay) {
         t->told_delay = true;
@@ -199,7 +241,11 @@ void standing_take_answer(const struct step *x)
     /* If the lock was free, even the first result of the check is a proof. */
     take_proof(x, a->holds && !t->has_waited && x->s->settings.doubt_ms && !x->s->doubt[0]);
     take_choice(x);
-    mind_preference(x);
+    if (x->s->settings.follows_leader) {
+        follow_leader(x);
+    } else {
+        mind_preference(x);
+    }
 }
 
 /* The other host may pass only because this one serves the address, so the check has to begin

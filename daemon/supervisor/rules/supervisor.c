@@ -204,6 +204,7 @@ static void on_reload(const struct step *x)
     x->s->settings.grace_ms = next->grace_ms;
     x->s->settings.planned_grace_ms = next->planned_grace_ms;
     x->s->settings.doubt_ms = next->doubt_ms;
+    x->s->settings.follows_leader = next->follows_leader;
     x->s->settings.consults = next->consults;
     x->s->settings.has_ready = next->has_ready;
     x->s->is_proven &= next->doubt_ms != 0;
@@ -309,7 +310,7 @@ static void mind_failure(const struct step *x)
         is_stopped(x->s)) {
         return;
     }
-    if (x->in->answer.is_last_resort) {
+    if (x->in->answer.is_last_resort || x->s->settings.follows_leader) {
         x->t->failure = FAILURE_IS_BORNE;
         STEP_WARN(x, "%s. No other host would do better, so this one keeps the lock",
                   x->t->failure_why);
@@ -437,7 +438,8 @@ static void on_failed(const struct step *x)
 static void take_failure(const struct step *x)
 {
     struct tenure *t = x->t;
-    const bool has_to_leave = x->s->settings.has_ready && !x->s->trial;
+    const bool has_to_leave =
+        x->s->settings.has_ready && !x->s->trial && !x->s->settings.follows_leader;
 
     standing_end_trial(x);
     STEP_PRINT(t->failure_why, "%s", x->in->trouble.text);

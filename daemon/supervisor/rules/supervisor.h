@@ -58,11 +58,12 @@ struct supervisor_settings {
     bool stays;                /* instead of an exit with 75, it returns to the line */
     bool follows_start;        /* a standby soon learns that the holder is no longer starting */
     bool consults; /* before a planned move, a standby runs --ready or asks its provider (A10) */
-    uint64_t prefer_ms; /* in the line, after which a preferred member asks for the lock */
-    uint64_t doubt_ms;  /* the age that a standby's check may have; 0: standbys are not checked */
-    bool has_ready;     /* --ready may keep all hosts out of the line */
-    bool has_cpu_quota; /* raftctl's control group has, so the program can use up its time */
-    bool has_priority;  /* raftctl has the nice value of the shipped units, or a better one */
+    uint64_t prefer_ms;  /* in the line, after which a preferred member asks for the lock */
+    uint64_t doubt_ms;   /* the age that a standby's check may have; 0: standbys are not checked */
+    bool follows_leader; /* the lock belongs on the member that leads */
+    bool has_ready;      /* --ready may keep all hosts out of the line */
+    bool has_cpu_quota;  /* raftctl's control group has, so the program can use up its time */
+    bool has_priority;   /* raftctl has the nice value of the shipped units, or a better one */
     struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t resources_count;
     const char *program, *socket; /* for messages */
@@ -77,6 +78,8 @@ struct tenure { /* all that belongs to one place in the line, and so to one fenc
     uint32_t node;
     char cluster_id[64];
     bool is_asked, is_awaited; /* as in struct answer */
+    bool leads;                /* as in the last EVENT_FITNESS */
+    struct retry request;      /* when it may ask for the lock again because its member leads */
     char stop_limit[64];       /* the same; "": none */
     bool is_served_elsewhere;  /* the same */
     uint64_t attach_timeouts;  /* the same, but it does not shrink */
