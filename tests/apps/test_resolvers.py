@@ -17,6 +17,8 @@ from harness import CALM, ROOT, WITH_PARENT, new_network, wait_until
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make namespaces")
 
 RAFTD, RESOLVER = 7453, 5300
+OUTAGE_S = int(os.environ.get("RAFTD_DNS_OUTAGE_S", "12"))
+MEMBERS = ("10.0.0.1", "10.0.0.2", "10.0.0.3")
 UNBOUND = f"""server:
     interface: 127.0.0.1@{RESOLVER}
     username: ""
@@ -29,7 +31,7 @@ UNBOUND = f"""server:
     local-zone: raftd transparent
 stub-zone:
     name: .
-    stub-addr: 127.0.0.1@{RAFTD}
+    stub-addr: 10.0.0.1@{RAFTD}
 """
 DNSMASQ = f"port={RESOLVER}\nlisten-address=127.0.0.1\nbind-interfaces\nno-resolv\nno-hosts\nstop-dns-rebind\n"
 RESOLVERS = {  # the command, our settings, and the start of the documented ones
@@ -52,10 +54,30 @@ def documented(start: str) -> str:
     return start + text.split(f"```\n{start}")[1].split("```")[0]
 
 
+@contextlib.contextmanager
+def documented_network() -> Iterator[None]:
+    """A network in which loopback has the addresses of the manual's three members."""
+    with new_network():
+        for address in MEMBERS:
+            subprocess.run(["ip", "address", "add", address, "dev", "lo"], check=True)
+        yield
+
+
 @pytest.fixture(name="node")
 def _node(make_cluster: Any) -> Iterator[Any]:
-    with new_network():
-        yield make_cluster(1, api=True, options={**CALM, "dns.listen": f"127.0.0.1:{RAFTD}"}).formed()[1]
+    """One member that answers at all addresses."""
+    with documented_network():
+        listen = [f"{address}:{RAFTD}" for address in ("127.0.0.1", *MEMBERS)]
+        yield make_cluster(1, api=True, options={**CALM, "dns.listen": listen}).formed()[1]
+
+
+@pytest.fixture(name="members")
+def _members(make_cluster: Any) -> Iterator[Any]:
+    with documented_network():
+        cluster = make_cluster(3, api=True, options=CALM)
+        for node, address in zip(cluster, MEMBERS):
+            node.options["dns.listen"] = [f"{address}:{RAFTD}", *([f"127.0.0.1:{RAFTD}"] if node.id == 1 else [])]
+        yield cluster.formed()
 
 
 def hold(node: Any, name: str, value: str) -> str:
@@ -73,9 +95,10 @@ def running(node: Any, command: list[str], config: str) -> Iterator[None]:
             process.kill()
 
 
-def dig(port: int, name: str, kind: str = "A") -> str:
+def dig(port: int, name: str, kind: str = "A", seconds: int = 5) -> str:
     """The status, and the type and data of the answer's records."""
-    words = ["dig", "-r", "@127.0.0.1", "-p", str(port), "+noall", "+comments", "+answer", "+tries=1", name, kind]
+    words = ["dig", "-r", "@127.0.0.1", "-p", str(port), "+noall", "+comments", "+answer", "+tries=1",
+             f"+timeout={seconds}", name, kind]
     text = subprocess.run(words, check=False, capture_output=True, text=True).stdout
     records = re.findall(r"^\S+\s+\d+\s+IN\s+(.*)", text, re.M)
     return " ".join(" ".join([*re.findall(r"status: (\w+)", text), *records]).split())
@@ -125,6 +148,30 @@ def test_an_alias_has_its_other_records_under_a_service(node, resolver):
         assert dig(port, "own.lock.raftd") == f"NOERROR A {node.cluster.address}"
 
 
+@pytest.mark.parametrize("resolver", RESOLVERS)
+def test_names_survive_the_loss_of_a_member(members, resolver):
+    with resolving(members[1], resolver) as port:
+        for node in members:
+            node.stop()
+            members.leader(members.others(node))
+            for _ in range(3):
+                assert dig(port, "leader.raftd", seconds=30).startswith("NOERROR A"), f"without n{node.id}"
+            node.start()
+            members.leader()
+
+
+@pytest.mark.parametrize("resolver", RESOLVERS)
+def test_names_return_with_raftd(node, resolver):
+    """Clients keep asking during the outage, which makes a resolver back off."""
+    with resolving(node, resolver) as port:
+        node.stop()
+        for _ in range(OUTAGE_S):
+            assert not dig(port, "leader.raftd", seconds=1).startswith("NOERROR")
+        node.start()
+        wait_until(lambda: dig(RAFTD, "leader.raftd").startswith("NOERROR A"), 30, "raftd answers")
+        wait_until(lambda: dig(port, "leader.raftd", seconds=1).startswith("NOERROR A"), 4, f"{resolver} answers")
+
+
 class Place(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.send_response(200)
@@ -132,7 +179,11 @@ class Place(http.server.BaseHTTPRequestHandler):
         self.wfile.write("{}:{}".format(*self.connection.getsockname()).encode())
 
 
-def test_haproxy_follows_the_holder_by_srv(node):
+def test_haproxy_follows_the_holder_by_srv(members):
+    """The first member is down."""
+    members[1].stop()
+    node = members.leader(members.others(members[1]))
+
     def get():
         words = ["curl", "-q", "-s", "--noproxy", "*", "--max-time", "5", "http://127.0.0.1:8000/"]
         return subprocess.run(words, check=False, capture_output=True, text=True).stdout
