@@ -487,7 +487,7 @@ def omitted(c: Controller) -> None:
     c.listed.remove(c.hosts[2])
     expect(c.run(*MEMBERS, says="web3 stays a member") == 0, f"{c.log()}: a change")
     expect(len(c.hosts[0].ctl("members")["members"]) == 4, "the run has removed a member")
-    c.run(*MEMBERS, "-e", "raftd_remove=web3", says="warning: .*failure")
+    c.run(*MEMBERS, "-e", "raftd_remove=web3", says="remove-server: 2 voters are left")
     expect(len(c.hosts[0].ctl("members")["members"]) == 3, "web3 is still a member")
 
 
