@@ -142,13 +142,28 @@ static bool is_repair(struct copy_of c, enum application_end how)
            p->turn_at >= p->led_at + STANDBY_MS;
 }
 
+/* Returns true if this is the second consecutive short run of a sidecar on a leader. raftd cannot tell
+ * that from a crash loop, even if an operator has stopped both runs. */
+static bool repeats_short_run(struct copy_of c)
+{
+    const bool was_short = c.a->was_short;
+
+    if (c.a->app.is_exec || c.h->view.state != RAFT_LEADER) {
+        return false;
+    }
+    c.a->was_short =
+        !c.a->works_since || host_clock(c.s, c.h) < c.a->works_since + APPLICATION_LASTS_MS;
+    return was_short && c.a->was_short;
+}
+
 /* A suspicion doubles, so it is at most as long as the first one and all the time before. */
 static void note_end(struct copy_of c, enum application_end how)
 {
     struct sim_programs *p = &c.h->programs;
     const bool leads = c.h->view.state == RAFT_LEADER, is_stop = how == APPLICATION_STOPPED;
 
-    if (!c.a->app.is_exec && (c.a->condition == SIM_BROKEN || c.a->condition == SIM_FRAIL)) {
+    if (repeats_short_run(c) ||
+        (!c.a->app.is_exec && (c.a->condition == SIM_BROKEN || c.a->condition == SIM_FRAIL))) {
         c.s->applications.crashed_at[c.group] = c.s->now; /* although raftd only sees a stop */
     }
     if (how == APPLICATION_FINISHED && c.group < KIND_NAMED) {
@@ -203,6 +218,9 @@ static sim_us waits(struct copy_of c)
 
     if (has_to_stop(c) || (!c.a->app.is_exec && fails(c, leads))) {
         return end(c, APPLICATION_STOPPED);
+    }
+    if (!c.a->app.is_exec && !(leads && c.a->works_since)) {
+        c.a->works_since = leads ? host_clock(c.s, c.h) : 0;
     }
     if (leads && !c.a->app.is_exec) {
         c.h->programs.has_run |= 1U << c.group;

@@ -29,7 +29,8 @@ enum sim_condition {
 struct sim_application { /* a copy. An exec also uses the sim_exec with its number */
     bool is_installed, has_name;
     enum sim_condition condition;
-    bool restarts; /* an operator has asked for that */
+    bool restarts;  /* an operator has asked for that */
+    bool was_short; /* a sidecar's last run on a leader */
     uint32_t
         check_ms; /* an exec passes its check after so much work, or fails then; 0: it has none */
     mono_ms works_since; /* 0: it does not work */

@@ -38,6 +38,6 @@ foreach seed : ['1300014945', '2100012398', '2100039214', '2100068784', '2100167
   tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed], 'suite': 'sim'}}
 endforeach
 foreach seed, mode : {'910100507': '--dense', '910102997': '--planned', '910101999': '--rollouts',
-    '930103865': '--rollouts', '930213934': '--rollouts', '980207920': '--rollouts'}
+    '930103865': '--rollouts', '930213934': '--rollouts', '980207920': '--rollouts', '7408003489': '--rollouts'}
   tests += {'seed-' + seed: {'program': sim, 'args': ['--seed', seed, mode], 'suite': 'sim'}}
 endforeach
