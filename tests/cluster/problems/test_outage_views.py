@@ -56,10 +56,10 @@ def test_health_fails_at_once_during_an_outage(trio, kind, tmp_path):
 @KINDS
 def test_the_views_have_the_cause_of_an_outage(trio, kind, tmp_path):
     leader = trio.leader()
-    cause = f'its check fails on n{leader.id}: exit 7, "connection refused"'
+    cause = re.compile(rf'its check fails on n{leader.id}: exit 7(,|\. Output:) "connection refused"')
     with outage(leader, kind, tmp_path / "works"):
         for words in (["status"], ["top"], ["history", "--all"], *[["locks"]] * (kind == "lock")):
-            wait_until(lambda w=words: cause in said(trio.others(leader)[0], *w), 20, f"{words[0]} has the cause")
+            wait_until(lambda w=words: cause.search(said(trio.others(leader)[0], *w)), 20, f"{words[0]} has the cause")
 
 
 @KINDS
