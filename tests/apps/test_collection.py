@@ -386,7 +386,8 @@ def test_the_last_check_counts_only_the_voters_at_work(roles, in_maintenance, fa
 @pytest.mark.heavy
 def test_a_learner_is_invited_as_one(plan, tmp_path):
     (tmp_path / "ca.key").write_text("the key")
-    fake_raftctl(tmp_path, """echo '{"changed": true, "line": "invitation"}'""")
+    # Ansible fails with EPIPE if a command exits before it has written the input.
+    fake_raftctl(tmp_path, """cat >/dev/null; echo '{"changed": true, "line": "invitation"}'""")
     tasks = [{"import_tasks": f"{ROLE}/tasks/invite.yml", "vars": task_of("join.yml", "Invite this host")["vars"]},
              task_of("join.yml", "Wait until this host has the data, and its vote if it gets one")]
     done = play(tmp_path, tasks, {"raftd_plan": plan(is_learner=True), "raftd_inviter": {"item": "web1"}})
