@@ -105,7 +105,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .signal = 15,
         .fitness = fitness_of(line, text),
         .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "consults"),
-                   has(line, "ready"), has(line, "value"), 0},
+                   has(line, "ready"), has(line, "value"), 0, false},
         .doubt = has(line, "doubtful") ? "the check fails" : NULL,
         .leftover = has(line, "leftover") ? text : NULL,
         .has_passed = has(line, "passed"),
