@@ -86,6 +86,18 @@ static void a_lease_expires_with_its_keys(void **state)
     assert_int_equal(item_of(g, renew(g, 2, 1)).ttl_s, 0);
 }
 
+/* These members have no [api] port, so they hear of no renewals. */
+static void an_inherited_lease_is_idle_since_the_change_of_the_leader(void **state)
+{
+    struct rig *g = cluster(state, 3, 3);
+
+    grant(g, 1);
+    (void)hand_over(g, 2);
+    rig_run(g, TTL_MS / 2);
+    assert_in_range(node_lease_idle_ms(g->nodes[3], state_lease(state_at(g, 3), 1)), TTL_MS / 4,
+                    TTL_MS);
+}
+
 static void a_single_voter_renews_and_revokes(void **state)
 {
     struct rig *g = cluster(state, 1, 1);
@@ -709,6 +721,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         rig_test(a_lease_expires_with_its_keys),
+        rig_test(an_inherited_lease_is_idle_since_the_change_of_the_leader),
         rig_test(a_single_voter_renews_and_revokes),
         rig_test(a_ttl_is_at_least_four_timeouts),
         rig_test(expiry_spares_an_id_that_was_granted_again),
