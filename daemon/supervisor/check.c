@@ -347,7 +347,7 @@ bool check_follows_leader(const struct invocation *inv)
     return script && script_is_leader_check(script);
 }
 
-/* The contestant on the new leader asks for the lock by itself. So a holder that does not lead
+/* The candidate on the new leader asks for the lock by itself. So a holder that does not lead
  * reports a failure only if that has not happened within --check-start. */
 static void allow_for_hand_over(struct check_rules *rules, const struct invocation *inv)
 {

@@ -58,7 +58,7 @@ static bool shows_start(const struct application_row *r)
     return r->state == APPLICATION_RUNS && r->is_starting;
 }
 
-/* APPLICATION_FAILING outlasts the failures, so the words say what has happened since the last one. */
+/* APPLICATION_FAILING remains after the last failure, so the words say what has happened since. */
 static const char *verb_of(const struct report_status *s, const struct application_row *r)
 {
     const struct application_cell *own = cell_of(s, r, s->public.leader);

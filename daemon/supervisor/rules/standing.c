@@ -113,7 +113,7 @@ static void take_consultation(const struct step *x)
     }
 }
 
-/* A contestant whose member has become the leader asks for the lock at once. */
+/* A candidate whose member has become the leader asks for the lock at once. */
 static void take_leadership(const struct step *x)
 {
     if (x->t->leads != x->in->leads) {
