@@ -88,6 +88,7 @@ def test_only_the_same_member_takes_the_lock_again(pair, start):
     again = holding(start(a))
     a.ok("pause", "m")
     again.signal(signal.SIGKILL)
+    wait_until(lambda: not b.ok("locks")["locks"], 30, "the lock is free")  # resume fails if it still meets the holder
     assert not standby.commands()
     assert b.ok("resume", "m")["member"] == 2
 
