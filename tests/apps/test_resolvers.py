@@ -17,7 +17,7 @@ from harness import CALM, ROOT, WITH_PARENT, new_network, wait_until
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make namespaces")
 
 RAFTD, RESOLVER = 7453, 5300
-OUTAGE_S = int(os.environ.get("RAFTD_DNS_OUTAGE_S", "12"))
+FAILED_LOOKUPS = 20  # after 12, unbound with its default settings has not backed off yet
 MEMBERS = ("10.0.0.1", "10.0.0.2", "10.0.0.3")
 UNBOUND = f"""server:
     interface: 127.0.0.1@{RESOLVER}
@@ -165,7 +165,7 @@ def test_names_return_with_raftd(node, resolver):
     """Clients keep asking during the outage, which makes a resolver back off."""
     with resolving(node, resolver) as port:
         node.stop()
-        for _ in range(OUTAGE_S):
+        for _ in range(FAILED_LOOKUPS):
             assert not dig(port, "leader.raftd", seconds=1).startswith("NOERROR")
         node.start()
         wait_until(lambda: dig(RAFTD, "leader.raftd").startswith("NOERROR A"), 30, "raftd answers")

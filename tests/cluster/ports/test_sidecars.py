@@ -144,14 +144,16 @@ def test_sidecars_say_once_why_raftd_does_not_answer(make_cluster, caplog):
     assert caplog.text.count("raftd is elsewhere") == shell.said.count("raftd is elsewhere") == 1
 
 
-def test_the_shell_sidecar_pauses_if_its_poll_is_refused(make_cluster):
+def test_the_shell_sidecar_pauses_if_its_poll_is_refused(make_cluster, tmp_path):
     node = make_cluster(3, options={"http.max_watchers": 0})[1].start()  # alone, so it does not lead
-    began, shell = time.monotonic(), Shell(f"http://{node.http}")
+    (tmp_path / "sleep").write_text(f"#!/bin/sh\ntouch {tmp_path}/paused\n")
+    (tmp_path / "sleep").chmod(0o755)
+    shell = Shell(f"http://{node.http}", f"{tmp_path}:{os.environ['PATH']}")
     try:
-        wait_until(lambda: metrics(node)["raftd_http_refused_total"] >= 6, 30, "it has asked three times")
+        wait_until((tmp_path / "paused").exists, 30, "the sidecar pauses")
     finally:
         shell.close()
-    assert time.monotonic() - began >= 1
+    assert metrics(node)["raftd_http_refused_total"] > 0
 
 
 class Wrong(http.server.BaseHTTPRequestHandler):
