@@ -68,7 +68,8 @@ def first_deploy(c: Controller) -> None:
     c.versions, c.vars["raftd_locks"] = {"billing": "1", "mail": "1"}, {"vip": LOCK}
     c.apply()
     await_address(c, units.ADDRESS)
-    expect([c.listed[0].show("Environment", name) for name in c.versions] == ["", "MODE=live"], "raftd_services")
+    variables = [c.listed[0].show("Environment", name) for name in c.versions]
+    expect(variables == ["RAFTCTL_LABEL=billing-1", "RAFTCTL_LABEL=mail-1 MODE=live"], f"the units have {variables}")
 
 
 def change_lock(c: Controller) -> None:
@@ -310,7 +311,8 @@ def one_of_three(c: Controller) -> None:
 def lists(c: Controller) -> None:
     c.vars["raftd_services"] = {"billing": {"Environment": ["A=1", "B=2 %h"]}}
     c.run()
-    expect(c.hosts[0].show("Environment", "billing") == 'A=1 "B=2 %h"', "the unit has both variables")
+    variables = c.hosts[0].show("Environment", "billing")
+    expect(variables == 'RAFTCTL_LABEL=billing-1 A=1 "B=2 %h"', f"the unit has {variables}")
 
 
 def wrong_listen(c: Controller) -> None:

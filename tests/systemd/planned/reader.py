@@ -136,13 +136,15 @@ class Reader:
             self.reset(host)
         for host in others:
             self.invite(host, kept[0])
-        if not kept[0].ctl("list", "lavinmq/isr")["kvs"]:
-            self.create_keys()
+        self.create_missing_keys(kept[0])
         self.start_applications()
 
-    def create_keys(self) -> None:
-        """In a cluster without the applications' keys, each script refuses, and prints a command that creates one."""
-        for number, line in self.steps(self.blocks("Patroni and LavinMQ")[0]):
+    def create_missing_keys(self, member: Host) -> None:
+        """A script whose key is missing refuses, and prints a command that creates it. An application that has run on
+        the new cluster may have created its key there."""
+        keys = [each["key"] for each in member.ctl("list", "--keys-only")["kvs"]]
+        steps_and_keys = zip(self.steps(self.blocks("Patroni and LavinMQ")[0]), ("/initialize", "/isr"), strict=True)
+        for number, line in (step for step, end in steps_and_keys if not any(key.endswith(end) for key in keys)):
             outcome = type_line(self.cluster.hosts[number - 1], line, LINE_S)
             commands = re.findall(r"^  (raftctl put .*\S)", outcome.output, re.M)
             expect(outcome.status == 1 and len(commands) == 1, f"the script does not ask for its key: {outcome}")
