@@ -5,8 +5,8 @@ After `raftctl restore` or `recover`, names the host on which Patroni has to sta
 
 Run it as root on a member of raftd, while Patroni is stopped on all hosts. List each host that still has its database.
 The script reads the write-ahead log (WAL) of each host by ssh, and chooses the host that has all commits of the others.
-Then it writes that host's name into Patroni's keys, so that no other host can become the primary. If a replica has
-outlived its Patroni, the script stops it.
+Then it writes that host's name into Patroni's keys, so that no other host can become the primary. The script also
+ends a pause of Patroni, and stops a replica that has outlived its Patroni.
 
 The script reads Patroni's settings from its configuration and from the environment of patroni.service. It writes only
 below a prefix whose key `initialize` has the system identifier of the database.
