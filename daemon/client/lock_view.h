@@ -23,6 +23,7 @@ struct listed_lock {
     const char *why; /* the holder is starting, stopping or stuck */
     bool is_service, has_units, is_paused, is_stopping, is_starting, is_stuck;
     bool is_failing;     /* the holder's check fails, and it stays as the last resort */
+    bool follows_leader; /* the candidate on each new leader asks for it */
     bool has_differing;  /* a host in the queue has other addresses or units than the holder */
     const json_t *units; /* their names; may be NULL */
     uint64_t age_ms;     /* of the holder. UINT64_MAX: not known */

@@ -321,6 +321,7 @@ static void tune(void *holding)
     facts->note_flags =
         NOTE_ABILITIES | (is_service ? NOTE_SERVICE : 0U) |
         (h->plan.settings.consults ? NOTE_CONSULTS : 0U) |
+        (h->plan.settings.follows_leader ? NOTE_FOLLOWS_LEADER : 0U) |
         (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? NOTE_STARTS : 0U);
     h->plan.settings.grace_ms = plan_of_lock(h).settings.grace_ms;
     h->plan.settings.planned_grace_ms = plan_of_lock(h).settings.planned_grace_ms;

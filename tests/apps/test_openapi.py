@@ -16,7 +16,8 @@ from maintenance import KEY
 from openapi import Mismatch, Port
 from proxy import behind_proxies
 from shaped import can_make_namespaces
-from viewing import DOUBTFUL, FAILING, PAUSABLE, PAUSED, PROVEN, SERVICE, STARTS, STUCK, TRIED, as_contestant, noted
+from viewing import (DOUBTFUL, FAILING, FOLLOWS_LEADER, PAUSABLE, PAUSED, PROVEN, SERVICE, STARTS, STUCK, TRIED,
+                     as_contestant, noted)
 
 SPECIFICATION = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.yaml")
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -225,7 +226,7 @@ def a_service(api, http, node):
     noted(node, "out", SERVICE, outside=True, units="a.service")
     wait_until(lambda: any(lock.get("all_out") for lock in http.ask("getOverview")["free_locks"]), 30, "it is out")
     assert api.ask("getLock", name="service")["stuck"]
-    noted(node, "failing", STARTS | TRIED | FAILING, "its check fails")
+    noted(node, "failing", STARTS | TRIED | FAILING | FOLLOWS_LEADER, "its check fails")
     wait_until(lambda: api.ask("getLock", name="failing").get("failing"), 30, "it is the last resort")
     runs, may_end = node.dir / "runs", node.dir / "may-end"
     script = f"trap '' TERM; touch {runs}; until test -e {may_end}; do sleep 0.02; done"

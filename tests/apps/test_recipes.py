@@ -133,12 +133,18 @@ def test_a_virtual_ip_on_the_leader(make_cluster):
         successor = until_on_leader(site)
         assert successor is not leader
         changes = successor.ok("history", "--lock", "leader-ip")["changes"]
+        elected = successor.ok("history")["changes"][-1]
+        assert changes[-1]["at_ms"] >= elected["at_ms"], "the address has moved before the leadership"
         assert {change["cause"] for change in changes} <= {"acquired", "moved", "released"}, changes
         assert not successor.ok("locks")["locks"][0].get("flapping")
         wait_until(lambda: not successor.status()["problems"], 10, "there is no problem")
         for node in site.cluster:
             history = node.ok("history", "--all")
             assert not history["failures"] and not history["past_problems"], history
+        successor.ok("pause", "leader-ip")
+        successor.ok("step-down")
+        successor.ok("resume", "leader-ip")  # the move to the new leader is no failure
+        assert until_on_leader(site) is not successor
 
 
 def test_a_virtual_ip_that_cannot_reach_the_leader_is_reported(make_cluster):
@@ -148,7 +154,7 @@ def test_a_virtual_ip_that_cannot_reach_the_leader_is_reported(make_cluster):
             start_leader_ip(Server(site, node.id), "check-start = 0", "check-failures = 1")
         wait_until(lambda: any(lock.get("failing") and lock["waiting_members"] for lock in leader.ok("locks")["locks"]),
                    30, "the holder reports its check")
-        wait_until(lambda: any(problem["subject"] == "leader-ip" for problem in leader.status()["problems"]), 30,
+        wait_until(lambda: any("Start it on the leader" in each["advice"] for each in leader.status()["problems"]), 30,
                    "status lists the lock")
         start_leader_ip(Server(site, leader.id))
         until_on_leader(site)

@@ -66,6 +66,7 @@ struct lock_marks lock_marks_of(const struct state *state, struct cursor name, u
                                .is_failing = c.is_starting && note.flags & NOTE_FAILING &&
                                              !c.is_asked && !c.is_evicted,
                                .is_down = pause.member && (!lease || says_down(&note)),
+                               .follows_leader = note.flags & NOTE_FOLLOWS_LEADER,
                                .paused_at = pause.revision,
                                .is_stopping = c.is_asked || note.flags & NOTE_STOPPING};
 }
@@ -112,6 +113,7 @@ void lock_put_marks(struct jw *j, const struct node *node, const struct lock_mar
     jw_flag(j, "starting", marks->is_starting);
     jw_flag(j, "failing", marks->is_failing);
     jw_flag(j, "stuck", marks->is_stuck);
+    jw_flag(j, "follows_leader", marks->follows_leader);
 }
 
 void lock_put_since(struct jw *j, const struct lock_history *history, const struct state_kv *holder)

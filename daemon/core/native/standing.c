@@ -270,12 +270,25 @@ void native_put_difference(const struct call *call, const struct state_kv *holde
     }
 }
 
+/* Returns true if the lock follows the leader, and this member leads. Its holder is then not told of a
+ * drain yet, because it would move the lock to a follower. */
+static bool stays_with_leader(const struct call *call)
+{
+    struct raft_view view;
+
+    raft_view_get(node_raft(call->calls->config.node), &view);
+    return native_request(call)->note_flags & NOTE_FOLLOWS_LEADER && view.state == RAFT_LEADER &&
+           !native_pause_of(call).revision;
+}
+
 void native_put_standing(const struct call *call, const struct state_kv *own,
                          const struct state_kv *holder, struct jw *j)
 {
     const struct admin_request *r = native_request(call);
 
-    native_put_drained(call, j);
+    if (own->lease != holder->lease || !stays_with_leader(call)) {
+        native_put_drained(call, j);
+    }
     native_put_difference(call, holder, j);
     put_rank(call, own, own->lease == holder->lease, j);
     if (r->note_flags & NOTE_CONSULTS && own->lease != holder->lease) {

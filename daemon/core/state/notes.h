@@ -27,10 +27,12 @@ enum note_flag {                    /* the numbers are stored, and in the admin 
                  NOTE_TRIED = 8192,    /* its check has failed while it held the lock */
                  NOTE_FAILING = 16384, /* a tried holder keeps the lock as the last resort */
                  NOTE_FAILED = 32768,  /* a holder stops because its work has failed, */
-                 NOTE_CHECK_FAILED = 65536,                   /* and its check has found that */
+                 NOTE_CHECK_FAILED = 65536,    /* and its check has found that */
+                 NOTE_FOLLOWS_LEADER = 131072, /* the lock belongs on the member that leads */
                  NOTE_ABILITIES = NOTE_AWARE | NOTE_PAUSABLE, /* these alone make no note */
                  NOTE_OF_CLIENT = 63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED | NOTE_CONSULTS |
-                                  NOTE_TRIED | NOTE_FAILING | NOTE_FAILED | NOTE_CHECK_FAILED,
+                                  NOTE_TRIED | NOTE_FAILING | NOTE_FAILED | NOTE_CHECK_FAILED |
+                                  NOTE_FOLLOWS_LEADER,
 };
 
 enum { NOTE_WHY_MAX = 240, NOTE_UNITS_MAX = 1000 }; /* bytes */

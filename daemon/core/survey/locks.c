@@ -426,7 +426,10 @@ static void add_down(const struct look *l, const struct lock *k, const struct se
 
     draft.has_never_run &= !k->facts->is_blocked;
     draft.advice = k->facts->is_paused ? problem_table[PROBLEM_LOCK_PAUSED].advice
-                   : k->is_listed      ? PROBLEM_LOCK_REPAIR
+                   : k->holder.follows_leader && k->holder.member != l->public.leader
+                       ? "This lock follows the leader, but does not run there. Start it on the "
+                         "leader, or run raftctl transfer with the name of its holder."
+                   : k->is_listed ? PROBLEM_LOCK_REPAIR
                        " If it was stopped for good, take it out of locks in [cluster]."
                                   : nullptr;
     put_why(l, k, r, &why);

@@ -69,6 +69,7 @@ const struct schema data_schemas[] = {
         FLAG("starting", "if the holder's work does not run yet, has not passed its check yet, or is being restarted.")
         FLAG("failing", "if the holder is `starting` because its check has failed, and it keeps the lock because no other host would do better.")
         FLAG("stuck", "if the holder cannot stop its work, and so keeps the lock.")
+        FLAG("follows_leader", "if the lock moves to each new leader, because its check is `raftctl is-leader`.")
         FIELD_OF("paused", F_OBJECT | F_ABSENT, "Pause", "Only while the lock is paused.")
         FLAG("down", "if the lock is paused without `--stop`, and its service is known not to run.")
         FIELD("since_ms", F_INTEGER | F_NULL, "When the holder got the lock, in milliseconds since 1970 on the leader's clock, or null if that is unknown.")

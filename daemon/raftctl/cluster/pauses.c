@@ -195,7 +195,8 @@ static int await_first(struct wait *w, struct ctl_error *e)
 }
 
 /* Fails if the holder of the pause has lost the lock to another host. If the member of the pause had
- * no holder, the move is what resume is for. `before` is the last answer during the pause. */
+ * no holder, the move is what resume is for, and a lock that follows the leader moves
+ * without a failure. `before` is the last answer during the pause. */
 static int check_move(const struct wait *w, const json_t *before, struct ctl_error *e)
 {
     const json_t *pause = json_object_get(before, "paused"), *last = json_object_get(pause, "last");
@@ -203,7 +204,8 @@ static int check_move(const struct wait *w, const json_t *before, struct ctl_err
     struct buf name = BUF_INIT, next = BUF_INIT;
     int code = 0;
 
-    const bool has_moved = fence_of(w->lock) && holder_put_member(first, &name) &&
+    const bool has_moved = fence_of(w->lock) && !answer_says(w->lock, "follows_leader") &&
+                           holder_put_member(first, &name) &&
                            answer_number(first, "member", 0) != answer_number(w->lock, "member", 0);
     if (has_moved && fence_of(before)) {
         code = ctl_fail(e, -RD_ECONFLICT,

@@ -38,7 +38,8 @@ struct drain { /* set the first three, and zero the others */
     const struct invocation *inv;
     enum planned_step step;
     uint32_t member;
-    bool is_set; /* the member is drained. Until then a look only checks */
+    uint32_t leader; /* only `maintain` sets it; 0: none is known */
+    bool is_set;     /* the member is drained. Until then a look only checks */
     mono_ms noticed_at;
     bool has_told_of_check; /* that one is slow */
     bool is_checked;        /* a standing check applies to this host */

@@ -39,8 +39,19 @@ static enum departure_state move(struct departure *d, const struct departure_fac
     return by_reply(f, f->reply);
 }
 
+/* A maintenance hands over the leadership last. A lock that follows the leader is not moved before
+ * that, and the candidate on the new leader then asks for it by itself. */
+static bool is_left_to_leader(const struct departure_facts *f)
+{
+    return f->step == PLANNED_MAINTAIN && f->follows_leader && f->is_drained && !f->is_paused &&
+           !f->is_stuck && (f->leads || f->leader_stands_by);
+}
+
 static enum departure_state of_holder(struct departure *d, const struct departure_facts *f)
 {
+    if (is_left_to_leader(f)) {
+        return f->leads ? DEPARTURE_FOLLOWS : DEPARTURE_STOPPING;
+    }
     const enum departure_state state = f->can_ask ? move(d, f) : DEPARTURE_HELD;
 
     return state < DEPARTURE_STATES && f->is_stuck ? DEPARTURE_STUCK : state;

@@ -15,7 +15,8 @@ enum { DEPARTURE_SUCCESSORS_MAX = 32 };
 enum departure_state {
     DEPARTURE_LEFT,
     DEPARTURE_MOVED,
-    DEPARTURE_STAYS, /* its client cannot be asked to move, and the work will end it */
+    DEPARTURE_STAYS,   /* its client cannot be asked to move, and the work will end it */
+    DEPARTURE_FOLLOWS, /* it stays until the member has handed over the leadership */
     DEPARTURE_LOST,
     DEPARTURE_FAILS,       /* on each standby */
     DEPARTURE_LAST_RESORT, /* the check fails on the successor, which keeps the lock */
@@ -65,7 +66,10 @@ struct departure_facts {
     bool has_standby;  /* on another member */
     bool is_young;     /* the holder has come within `proof_ms` */
     bool is_service, is_paused, is_stopping, is_starting, is_stuck;
-    bool is_failing; /* the holder has had its turn, and will not stop starting by itself */
+    bool is_failing;       /* the holder has had its turn, and will not stop starting by itself */
+    bool follows_leader;   /* the lock */
+    bool leads;            /* the member that goes */
+    bool leader_stands_by; /* for this lock */
 
     enum departure_reply reply, reply_to_force, ending; /* to ASK, INSIST and INQUIRE */
 };

@@ -49,6 +49,22 @@ static struct world moved(enum planned_step step)
     return w;
 }
 
+static void a_lock_that_follows_the_leader_moves_after_the_leadership(void **state)
+{
+    struct world w = asked(PLANNED_MAINTAIN, DEPARTURE_UNASKED);
+
+    (void)state;
+    w.f.follows_leader = w.f.leads = true;
+    NEXT(&w, FOLLOWS);
+    w.f.is_drained = false; /* then the request only checks that there is a standby */
+    NEXT(&w, ASK);
+    w.f.is_drained = w.f.leader_stands_by = true;
+    w.f.leads = false;
+    NEXT(&w, STOPPING);
+    w.f.leader_stands_by = false;
+    NEXT(&w, ASK);
+}
+
 static void a_removal_keeps_a_service_that_cannot_move(void **state)
 {
     struct world alone = asked(PLANNED_REMOVE, DEPARTURE_NO_STANDBY), lost = moved(PLANNED_REMOVE),
@@ -243,6 +259,7 @@ static void a_stuck_holder_stops_each_step_that_moves_locks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lock_that_follows_the_leader_moves_after_the_leadership),
         cmocka_unit_test(a_removal_keeps_a_service_that_cannot_move),
         cmocka_unit_test(stop_services_accepts_only_a_missing_standby),
         cmocka_unit_test(the_next_copy_has_to_last_before_a_maintenance),
