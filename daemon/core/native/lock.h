@@ -27,11 +27,11 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
 struct lock_marks {
     uint32_t member; /* 0: not known */
     bool is_evicted, is_stuck, is_starting, is_asked;
-    bool is_stopping; /* it is asked to, or stops by itself */
-    bool is_failing;  /* it is starting, has had its turn, and stays as the last resort */
-    bool is_down;     /* the lock is paused on a member, and its service is known not to run */
-    bool follows_leader;
-    uint64_t paused_at; /* the revision of the lock's pause; 0: it has none */
+    bool is_stopping;    /* it is asked to, or stops by itself */
+    bool is_failing;     /* it is starting, has had its turn, and stays as the last resort */
+    bool is_down;        /* the lock is paused on a member, and its service is known not to run */
+    bool follows_leader; /* the lock moves to each new leader */
+    uint64_t paused_at;  /* the revision of the lock's pause; 0: it has none */
 };
 
 /* `lease` is 0 if the lock is free. */

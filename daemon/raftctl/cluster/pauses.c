@@ -194,9 +194,9 @@ static int await_first(struct wait *w, struct ctl_error *e)
     return 0;
 }
 
-/* Fails if the holder of the pause has lost the lock to another host. If the member of the pause had
- * no holder, the move is what resume is for, and a lock that follows the leader moves
- * without a failure. `before` is the last answer during the pause. */
+/* Fails if the holder of the pause has lost the lock to another host. If the member of the pause
+ * had no holder, the move is what resume is for. A lock that follows the leader is left out,
+ * because it also moves when nothing has failed. `before` is the last answer during the pause. */
 static int check_move(const struct wait *w, const json_t *before, struct ctl_error *e)
 {
     const json_t *pause = json_object_get(before, "paused"), *last = json_object_get(pause, "last");

@@ -67,9 +67,9 @@ struct departure_facts {
     bool is_young;     /* the holder has come within `proof_ms` */
     bool is_service, is_paused, is_stopping, is_starting, is_stuck;
     bool is_failing;       /* the holder has had its turn, and will not stop starting by itself */
-    bool follows_leader;   /* the lock */
-    bool leads;            /* the member that goes */
-    bool leader_stands_by; /* for this lock */
+    bool follows_leader;   /* the lock moves to each new leader */
+    bool leads;            /* the member that goes is the leader */
+    bool leader_stands_by; /* the leader has a standby for this lock */
 
     enum departure_reply reply, reply_to_force, ending; /* to ASK, INSIST and INQUIRE */
 };
