@@ -110,6 +110,16 @@ static int check_answers(const struct raft *r, const struct raft_change *c, stru
                                     c->id, 0, 0);
 }
 
+/* A voter gives up its vote only for a learner that could be promoted now. */
+static int check_successor(const struct raft *r, const struct raft_change *c,
+                           struct raft_reason *why)
+{
+    const struct raft_change promote = {.kind = RAFT_CHANGE_PROMOTE, .id = c->successor};
+    const int code = c->successor ? check_caught_up(r, &promote, why) : 0;
+
+    return code || !c->successor ? code : check_answers(r, &promote, why);
+}
+
 /* Voters that have not answered this leader yet, while it is too young to call them silent. */
 static uint32_t unheard_voters(const struct raft *r, const struct raft_membership *m)
 {
@@ -258,6 +268,7 @@ static int change(struct raft *r, const struct raft_change *c, struct raft_reaso
         membership_apply(next, c, r->log.last + 1);
         code = check_caught_up(r, c, why);
         code = code ? code : check_answers(r, c, why);
+        code = code ? code : check_successor(r, c, why);
         code = code ? code : check_absent(r, c, next, why);
         code = code ? code : check_quorum(r, c, next, why);
         code = code ? code : check_self(r, c, why);

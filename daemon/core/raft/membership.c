@@ -130,6 +130,21 @@ static int refuses_leaving(const struct raft_membership *m, const struct raft_ch
     return 0;
 }
 
+static int refuses_demote(const struct raft_membership *m, const struct raft_change *c,
+                          struct raft_reason *why)
+{
+    const struct raft_member *successor = membership_find(m, c->successor);
+
+    if (c->successor &&
+        !(membership_is_voter(m, c->id) && successor && successor->role == RAFT_LEARNER &&
+          !membership_is_invitation(&successor->store))) {
+        return raft_refuse(why, -RD_EINVALID,
+                           "@ cannot take the vote of @: only a learner can replace a voter",
+                           c->successor, c->id, 0);
+    }
+    return refuses_leaving(m, c, why);
+}
+
 static int refuses_address(const struct raft_membership *m, const struct raft_change *c,
                            struct raft_reason *why)
 {
@@ -170,6 +185,9 @@ static void apply_role(struct raft_membership *m, const struct raft_change *c, r
     (void)index;
     member->role = c->kind == RAFT_CHANGE_PROMOTE ? RAFT_VOTER : RAFT_LEARNER;
     member->auto_promote = false;
+    if (c->successor) {
+        member_at(m, c->successor)->auto_promote = true;
+    }
 }
 
 /* The session is new, as if the node were added now. So a node whose entry was cut from the log
@@ -222,7 +240,7 @@ static const struct change_row {
 } change_table[RAFT_CHANGE_COUNT] = {
     [RAFT_CHANGE_ADD] = {false, refuses_add, apply_add},
     [RAFT_CHANGE_PROMOTE] = {true, refuses_promote, apply_role},
-    [RAFT_CHANGE_DEMOTE] = {true, refuses_leaving, apply_role},
+    [RAFT_CHANGE_DEMOTE] = {true, refuses_demote, apply_role},
     [RAFT_CHANGE_REMOVE] = {true, refuses_leaving, apply_remove},
     [RAFT_CHANGE_ADDRESS] = {true, refuses_address, apply_address},
     [RAFT_CHANGE_TAKE_UP] = {true, refuses_take_up, apply_take_up},

@@ -118,7 +118,7 @@ struct raft_tally { /* of voters */
 };
 void raft_tally_add(struct raft_tally *t, enum raft_ability ability);
 
-/* A wanted change. It concerns one server (thesis 4.1). */
+/* A wanted change. It changes the voters by at most one server (thesis 4.1). */
 enum raft_change_kind {
     RAFT_CHANGE_ADD = 1, /* always as a learner (thesis 4.2.1) */
     RAFT_CHANGE_PROMOTE, /* learner to voter */
@@ -140,6 +140,7 @@ struct raft_change {
     /* A change of the voters waits until a majority of the new ones has stored this entry.
      * 0: it does not wait. RAFT_TRIAL_WANTED: there is no such entry yet */
     raft_index trial;
+    raft_id successor;               /* DEMOTE: this learner gets `auto_promote`; 0: none */
     bool auto_promote;               /* ADD: becomes a voter when it has caught up */
     struct uuid store;               /* ADD, TAKE_UP */
     char address[RAFT_ADDRESS_SIZE]; /* ADD, ADDRESS */
