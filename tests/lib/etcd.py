@@ -28,6 +28,7 @@ class Node:
         self.api = f"{cluster.address}:{api_port}"
         self.process: subprocess.Popen[bytes] | None = None
         self.paused = False
+        self.joins = False  # it is added to a running cluster
 
     def start(self, wait: bool = True) -> "Node":
         """etcd answers only when a majority runs. Until then, start nodes with wait=False."""
@@ -37,6 +38,7 @@ class Node:
                    "--initial-cluster=" + ",".join(f"n{node.id}={node.peer_url}" for node in self.cluster),
                    f"--listen-peer-urls={self.peer_url}", f"--initial-advertise-peer-urls={self.peer_url}",
                    f"--listen-client-urls=http://{self.api}", f"--advertise-client-urls=http://{self.api}",
+                   *(["--initial-cluster-state=existing"] if self.joins else []),
                    *(["--peer-auto-tls"] if self.cluster.peer_tls else []), *self.cluster.flags]
         with open(self.cluster.dir / f"n{self.id}.log", "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -122,6 +124,12 @@ class Cluster:
             node.kill()
         if kind is None:
             shutil.rmtree(self.dir)
+
+    def add_node(self) -> Node:
+        """Returns a new node, which can start after `etcdctl member add`."""
+        self.nodes.append(Node(self, max(node.id for node in self) + 1, *free_ports(self.address, 2)))
+        self.nodes[-1].joins = True
+        return self.nodes[-1]
 
     def formed(self) -> "Cluster":
         """Start all nodes, and wait until all know the leader."""
