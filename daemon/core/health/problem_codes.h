@@ -105,7 +105,7 @@
       "Repair the network or the host of NAME. This warning ends within 10 minutes after that. If no repair helps, replace that voter with raftctl replace-server.") \
     X(LEARNER_CAN_VOTE, "learner_can_vote", MEMBER, WARNING, 0, 0, \
       "A voter is down, and a learner that has caught up could replace it.", \
-      "If NAME will not return soon, run raftctl remove-server {NAME}, and then raftctl promote with the name of the learner.") \
+      "If NAME will not return soon, run raftctl replace-server {NAME} LEARNER.") \
     X(LIMIT_REACHED, "limit_reached", MEMBER, WARNING, 0, 0, \
       "In the last minute, a member has refused clients because of a limit.", \
       "Run raftctl status on NAME, which says how to raise that limit, or stop some clients.") \

@@ -112,16 +112,14 @@ static void put_argument(const struct look *l, raft_id id, struct buf *out)
     }
 }
 
-/* The removal comes first. A promotion beside a dead voter may enlarge the quorum, which then needs
- * the newcomer at once. */
 static void add_replacement(const struct look *l, raft_id voter, raft_id learner)
 {
     struct problem_draft draft = look_draft_on(l, PROBLEM_LEARNER_CAN_VOTE, voter);
     struct buf advice = BUF_INIT;
 
-    buf_put_str(&advice, "If that voter will not return soon, run raftctl remove-server ");
+    buf_put_str(&advice, "If that voter will not return soon, run raftctl replace-server ");
     put_argument(l, voter, &advice);
-    buf_put_str(&advice, ", and then raftctl promote ");
+    buf_put_u8(&advice, ' ');
     put_argument(l, learner, &advice);
     buf_put_u8(&advice, '.');
     draft.advice = buf_str(&advice);

@@ -314,7 +314,7 @@ def test_the_advice_replaces_a_dead_voter_by_a_learner(make_cluster):
     advices = {await_problem(node, "learner_can_vote", f"n{dead.id}", seconds=60)["advice"]
                for node in cluster.running()}
     commands = re.findall(r"raftctl ([\w -]+)", advices.pop())
-    assert commands == [f"remove-server n{dead.id}", "promote n5"] and not advices
+    assert commands == [f"replace-server n{dead.id} n5"] and not advices
     for command in commands:
         cluster[4].ok(*command.split())
     for node in cluster.running():

@@ -108,8 +108,8 @@ static void each_dead_voter_gets_another_learner_that_has_caught_up(void **state
     fill(&g, 1, 10);
     assert_replaceable(&g, 32000, "n4n5");
     const char *advice = listed(&g, 2, PROBLEM_LEARNER_CAN_VOTE, true);
-    assert_non_null(strstr(advice, "raftctl remove-server n4, and then raftctl promote n8."));
-    assert_non_null(strstr(advice, "raftctl remove-server n5, and then raftctl promote n9."));
+    assert_non_null(strstr(advice, "raftctl replace-server n4 n8."));
+    assert_non_null(strstr(advice, "raftctl replace-server n5 n9."));
     rig_kill(&g, 8);
     rig_kill(&g, 9);
     assert_replaceable(&g, 2000, "");
@@ -131,7 +131,7 @@ static void the_commands_have_ids_if_the_names_would_not_work(void **state)
     rig_kill(&g, 3);
     rig_run(&g, 32000);
     assert_non_null(strstr(listed(&g, 1, PROBLEM_LEARNER_CAN_VOTE, true),
-                           "raftctl remove-server 3, and then raftctl promote 4."));
+                           "raftctl replace-server 3 4."));
     rig_done(&g);
 }
 
