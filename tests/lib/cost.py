@@ -1,9 +1,12 @@
 """The cost of something for a raftd: memory, processor time and descriptors, as the kernel reports
 them."""
+import contextlib
 import os
 import pathlib
+import subprocess
+import threading
 import time
-from typing import Any
+from typing import Any, Self
 
 from harness import RAFTD, SLOWDOWN, wait_until
 
@@ -19,9 +22,12 @@ def shorten_quarantine(*nodes: Any) -> None:
         node.env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1"
 
 
-def _status_bytes(node: Any, name: str) -> int:
-    status = pathlib.Path(f"/proc/{node.pid}/status").read_text()
+def _field_bytes(status: str, name: str) -> int:
     return int(status.partition(f"{name}:")[2].split()[0]) * 1024
+
+
+def _status_bytes(node: Any, name: str) -> int:
+    return _field_bytes(pathlib.Path(f"/proc/{node.pid}/status").read_text(), name)
 
 
 def anonymous_bytes(node):
@@ -34,6 +40,50 @@ def resident_bytes(node: Any) -> int:
 
 def peak_bytes(node: Any) -> int:
     return _status_bytes(node, "VmHWM")
+
+
+class Peaks:
+    """The most memory that a process, or one of its children, has had during a `with` block, in bytes.
+
+    The kernel records the peak of the resident memory, but not of its anonymous part, so that is read every 2 ms.
+    `is_new` includes the time since the start of the process. Children are not added up, because they share pages."""
+
+    def __init__(self, pid: int, is_new: bool = False) -> None:
+        self.pid, self.anonymous, self.resident = pid, 0, 0
+        self._ends = threading.Event()
+        self._thread = threading.Thread(target=self._sample_until_end)
+        if not is_new:
+            pathlib.Path(f"/proc/{pid}/clear_refs").write_text("5")
+
+    def _sample(self, pid: int) -> None:
+        with contextlib.suppress(OSError, IndexError):  # the process has ended
+            status = pathlib.Path(f"/proc/{pid}/status").read_text()
+            self.anonymous = max(self.anonymous, _field_bytes(status, "RssAnon"))
+            self.resident = max(self.resident, _field_bytes(status, "VmHWM"))
+            for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+                self._sample(int(child))
+
+    def _sample_until_end(self) -> None:
+        while not self._ends.wait(0.002):
+            self._sample(self.pid)
+
+    def __enter__(self) -> Self:
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._ends.set()
+        self._thread.join()
+        self._sample(self.pid)
+
+
+def peaks_of_command(words: list[Any], env: dict[str, str] | None = None) -> Peaks:
+    """Runs a command, which has to succeed."""
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, env=env) as process:
+        with Peaks(process.pid, is_new=True) as peaks:
+            errors = process.communicate()[1]
+    assert process.returncode == 0, (words, process.returncode, errors)
+    return peaks
 
 
 def cpu_seconds(node):

@@ -1,19 +1,23 @@
-"""The memory and the disk space of a member, on raftd and on etcd: with data, after a snapshot and after a deletion."""
+"""The memory and the disk space of a member and of the commands that copy its data, on raftd and on etcd."""
 import argparse
-import pathlib
+import os
 import re
+import shutil
 import sys
 import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+import etcd
 import large_state
-from api_cost import resident_mib
-from cost import MIB, peak_bytes
+from cost import MIB, Peaks, peaks_of_command, resident_bytes
+from gateway import Client
 from grpc_client import Connection, field, fields
-from harness import wait_until
+from harness import free_ports, wait_until
 
 REST_S = 8
+KEY_COST = 128  # the bytes that the quota adds for each key
+COLUMNS = ("anon", "RSS", "after", "disk")
 ENTRIES_BEHIND = 7000  # etcd keeps 5,000 entries before its last snapshot
 RAFTD_OPTIONS = {"storage.log_keep_entries": "100", "storage.state_max_bytes": "2G", "storage.map_size": [],
                  "log.level": "debug"}
@@ -25,11 +29,13 @@ class Data(NamedTuple):
     value_bytes: int
 
     def __str__(self) -> str:
-        size = self.keys * (len(large_state.key(0)) + self.value_bytes)
-        return f"{self.keys} keys with values of {self.value_bytes} bytes: {size / MIB:.0f} MiB"
+        size = self.keys * (len(large_state.key(0)) + self.value_bytes + KEY_COST) / MIB
+        return (f"{self.keys} keys with values of {self.value_bytes} bytes: {size:.0f} MiB of data, "
+                f"so the goal is {1.5 * size + 50:.0f} MiB")
 
 
 USUAL = [Data(100_000, 1024)]
+Row = list[float | None]  # MiB for each of COLUMNS
 
 
 def keys_and_bytes(text: str) -> Data:
@@ -51,11 +57,13 @@ def trims_us(cluster: Any) -> list[int]:
             for us in re.findall(r"gave free memory back took_us=(\d+)", log.read_text())]
 
 
-def figures(node: Any) -> list[float]:
-    """Resident memory now, the most since the last call, and disk space."""
-    found = [resident_mib([node]), peak_bytes(node) / MIB, disk_mib(node)]
-    pathlib.Path(f"/proc/{node.pid}/clear_refs").write_text("5")
-    return found
+def of_node(node: Any, peaks: Peaks) -> Row:
+    return [peaks.anonymous / MIB, peaks.resident / MIB, resident_bytes(node) / MIB, disk_mib(node)]
+
+
+def of_command(words: list[Any]) -> Row:
+    peaks = peaks_of_command(words, {**os.environ, "ETCDCTL_API": "3"})
+    return [peaks.anonymous / MIB, peaks.resident / MIB, None, None]
 
 
 def revision(node: Any) -> int:
@@ -78,48 +86,98 @@ def compact(node: Any) -> None:
         c.ok("KV/Compact", field(1, revision(node)) + field(2, 1))
 
 
-def steps(cluster: Any, data: Data) -> Iterator[tuple[str, Any]]:
-    """Yields after each step its name, and the node to measure. `cluster` is one of harness.py or of etcd.py."""
-    leader = cluster.formed().leader()
-    late, other = cluster.others(leader)
-    large_state.put(leader.api, range(data.keys), data.value_bytes)
-    rest(cluster)
-    yield "after the writes", other
+def add_member(cluster: Any, leader: Any) -> Any:
+    """Starts a node with empty data. etcd has to know it as a member before that, and raftd adds it afterwards."""
+    if not isinstance(cluster, etcd.Cluster):
+        node = cluster.add_node(start=False)
+        node.build = leader.build
+        return node.start()
+    node = etcd.Node(cluster, len(cluster.nodes) + 1, *free_ports(cluster.address, 2))
+    with Client(leader.api) as client:
+        client.ok("cluster/member/add", {"peerURLs": [node.peer_url]})
+    cluster.nodes.append(node)
+    cluster.flags = [*cluster.flags, "--initial-cluster-state=existing"]
+    return node.start(wait=False)
+
+
+def snapshot_steps(cluster: Any, leader: Any, late: Any) -> Iterator[tuple[str, Row]]:
     late.kill()
     large_state.put_often(leader.api, ENTRIES_BEHIND)
     time.sleep(REST_S)  # the logs are trimmed
-    figures(leader)
-    late.start(wait=False)
+    with Peaks(leader.pid) as sender, Peaks(late.start(wait=False).pid, is_new=True) as receiver:
+        rest(cluster)
+    yield "catching up", of_node(late, receiver)
+    yield "sending a snapshot", of_node(leader, sender)
+    new = add_member(cluster, leader)
+    with Peaks(new.pid, is_new=True) as peaks:
+        if not isinstance(cluster, etcd.Cluster):
+            leader.ok("add-server", new.id, new.address, timeout="300s")
+        rest(cluster)
+    yield "joining", of_node(new, peaks)
+
+
+def copy_steps(cluster: Any, node: Any) -> Iterator[tuple[str, Row]]:
+    file, restored, copy = (cluster.dir / name for name in ("backup", "restored", "copy"))
+    is_etcd = isinstance(cluster, etcd.Cluster)
+    with Peaks(node.pid) as peaks:
+        command = of_command(["etcdctl", f"--endpoints={node.api}", "snapshot", "save", file] if is_etcd else
+                             node.command("backup", file, timeout="300s"))
+        rest(cluster)
+    yield "backup: the server", of_node(node, peaks)
+    yield "backup: the command", command
+    yield "restore", of_command(
+        ["etcdctl", "snapshot", "restore", file, f"--data-dir={restored}"] if is_etcd else
+        node.command("restore", file, "--data-dir", restored, "--applications-stopped"))
+    node.stop()
+    if not is_etcd:  # etcd has no such command
+        shutil.copytree(node.data, copy)
+        yield "recover", of_command(node.command("recover", "--data-dir", copy, "--members", node.id, "--force"))
+    with Peaks(node.start(wait=False).pid, is_new=True) as peaks:
+        rest(cluster)
+    yield "starting", of_node(node, peaks)
+
+
+def steps(cluster: Any, data: Data) -> Iterator[tuple[str, Row]]:
+    """Yields the name and the figures of each step. `cluster` is one of harness.py or of etcd.py."""
+    leader = cluster.formed().leader()
+    late, other = cluster.others(leader)
+    with Peaks(other.pid) as peaks:
+        large_state.put(leader.api, range(data.keys), data.value_bytes)
+        rest(cluster)
+    yield "writing", of_node(other, peaks)
+    yield from snapshot_steps(cluster, leader, late)
+    yield from copy_steps(cluster, other)
+    with Peaks(leader.pid) as peaks:
+        large_state.delete_each(leader.api, range(0, data.keys, 2))
+        compact(leader)
+        rest(cluster)
+    yield "deleting half", of_node(leader, peaks)
+    large_state.put(leader.api, range(0, data.keys, 2), data.value_bytes)
     rest(cluster)
-    yield "after a snapshot", late
-    yield "its sender", leader
-    other.stop()
-    other.start(wait=False)
-    rest(cluster)
-    yield "after a restart", other
-    figures(leader)
-    large_state.delete_each(leader.api, range(0, data.keys, 2))
-    compact(leader)
-    rest(cluster)
-    yield "half deleted", leader
-    large_state.delete_all(leader.api, data.keys)
-    compact(leader)
-    rest(cluster)
-    yield "all deleted", leader
+    with Peaks(leader.pid) as peaks:
+        large_state.delete_all(leader.api, data.keys)
+        compact(leader)
+        rest(cluster)
+    yield "deleting all", of_node(leader, peaks)
+
+
+def cells(row: Row | None) -> str:
+    return "  " + "".join(f"{'-' if mib is None else round(mib):>7}" for mib in row or [None] * len(COLUMNS))
 
 
 def report(programs: dict[str, Any], sizes: list[Data]) -> None:
     """Each program is a function that makes a cluster of three, which is not started yet."""
     for data in sizes:
-        rows: dict[str, list[float]] = {}
+        rows: dict[str, dict[str, Row]] = {}
         trims: list[int] = []
         for name, make in programs.items():
-            print(f"{data} on {name}", file=sys.stderr, flush=True)
+            print(f"{data}, on {name}", file=sys.stderr, flush=True)
             with make() as cluster:
-                for step, node in steps(cluster, data):
-                    rows.setdefault(step, []).extend(figures(node))
+                for step, row in steps(cluster, data):
+                    rows.setdefault(step, {})[name] = row
                 trims += trims_us(cluster)
-        print(f"{data}\n{'MiB':18}" + "".join(f"{name:>14.13}{'peak':>7}{'disk':>7}" for name in programs))
-        for step, row in rows.items():
-            print(f"{step:18}" + "".join(f"{mib:>{7 if i % 3 else 14}.0f}" for i, mib in enumerate(row)), flush=True)
+        print(f"{data}\n{'':20}" + "".join(f"{name:>30.28}" for name in programs))
+        print(f"{'MiB':20}" + ("  " + "".join(f"{column:>7}" for column in COLUMNS)) * len(programs))
+        for step, figures in rows.items():
+            print(f"{step:20}" + "".join(cells(figures.get(name)) for name in programs), flush=True)
         print(f"raftd gave memory back {len(trims)} times, in at most {max(trims, default=0) / 1000:.0f} ms")
