@@ -69,10 +69,11 @@ struct store_beginning { /* a new store that begins with data */
     /* Makes the membership, which contains the id of the new store. The caller gets one
      * reference. */
     struct blob *(*membership)(const void *arg, const struct uuid *store);
-    const void *arg;
+    /* Sets the rows of `part` to the next ones, which stay valid until the next call. False: they are
+     * the last. Each part is one transaction, so its size bounds the memory that LMDB needs. */
+    bool (*next_rows)(void *arg, struct store_checkpoint *part);
+    void *arg;
     uint32_t format; /* as in struct store_checkpoint */
-    const struct store_row *rows;
-    uint32_t rows_count;
 };
 
 /* Creates a data directory with a new store. `data_dir` has to be missing, empty, or left by an

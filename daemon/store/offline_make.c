@@ -73,15 +73,12 @@ static int refuse_name(const struct store_dir *dir, const char *name)
     return -RD_ENOT_EMPTY;
 }
 
-/* The log is last: when it is written, the store is complete. */
+/* The log is last: when it is written, the store is complete. Until then, UNFINISHED keeps raftd away
+ * from rows that do not match their mark. */
 static int write_all(const struct store_files *files, const struct store_beginning *b,
                      const struct uuid *store)
 {
-    struct store_checkpoint state = {.format = b->format,
-                                     .anew = true,
-                                     .rows = b->rows,
-                                     .rows_count = b->rows_count,
-                                     .mark = b->mark};
+    struct store_checkpoint state = {.format = b->format, .mark = b->mark};
     struct raft_point *base = &state.mark.at;
     const struct store_commit commit = {.batch = {.seq = 1,
                                                   .hard_set = true,
@@ -90,9 +87,13 @@ static int write_all(const struct store_files *files, const struct store_beginni
                                                   .vote = b->id,
                                                   .base = base,
                                                   .reset = true}};
+    int code = 0;
 
     base->membership = b->membership(b->arg, store);
-    int code = store_rows_offline(&files->state, &state);
+    for (bool more = true; more && code == 0;) {
+        more = b->next_rows(b->arg, &state);
+        code = store_rows_offline(&files->state, &state);
+    }
     code = code ? code : store_writer_offline(&files->log, files->dbi, &commit);
     blob_unref(base->membership);
     return code;

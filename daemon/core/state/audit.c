@@ -2,10 +2,12 @@
 
 #include "base/mem.h"
 #include "core/state/internal.h"
+#include "core/state/own.h"
 #include "core/state/rows.h"
 
 struct audit {
     uint64_t keys, deleted, leases; /* the sums of their hashes */
+    uint64_t keys_count;            /* without the internal keys */
     /* The rows of requests and of the level. Their part of the digest is no sum, but they are few. */
     struct kv_map others;
     bool has_invalid_row;
@@ -56,6 +58,7 @@ void audit_count(struct audit *a, const void *key, size_t key_size, const void *
 
     if (rows_parse_key(key, key_size, value, value_size, &kv) == 0) {
         a->keys += sign * kv_hash(&kv);
+        a->keys_count += own_is_key(kv.key, kv.key_size) ? 0 : sign;
     } else if (rows_parse_deleted(key, key_size, value, value_size, &kv) == 0) {
         a->deleted += sign * kv_hash(&kv);
     } else if (rows_parse_lease(key, key_size, value, value_size, &lease) == 0) {
@@ -69,6 +72,19 @@ void audit_count(struct audit *a, const void *key, size_t key_size, const void *
     } else {
         a->has_invalid_row = true;
     }
+}
+
+uint64_t audit_keys(const struct audit *a)
+{
+    return a->keys_count;
+}
+
+unsigned audit_level(const struct audit *a)
+{
+    const uint8_t key = ROW_LEVEL;
+    const struct kv_item *row = kv_find(&a->others, &key, sizeof key);
+
+    return row ? *kv_value(row) : 1;
 }
 
 bool audit_matches(const struct audit *a, uint64_t revision, uint64_t digest)

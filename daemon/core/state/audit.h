@@ -20,5 +20,8 @@ void audit_count(struct audit *a, const void *key, size_t key_size, const void *
                  size_t value_size, bool is_gone);
 /* Would state_load_done() accept the counted rows? */
 bool audit_matches(const struct audit *a, uint64_t revision, uint64_t digest);
+/* What state_keys() and state_level() would return for the counted rows. */
+uint64_t audit_keys(const struct audit *a);
+unsigned audit_level(const struct audit *a);
 
 #endif

@@ -496,13 +496,27 @@ void state_lease_rows(const struct state *s, struct state_rows *rows)
     }
 }
 
-void state_data_rows(const struct state *s, struct state_rows *rows)
+void *state_data_rows_part(const struct state *s, void *position, size_t bytes,
+                           struct state_rows *rows)
 {
-    rows_set_deleted(rows, &s->deleted, true);
-    for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {
+    struct kv_item *item = position;
+
+    if (!item) {
+        rows_set_deleted(rows, &s->deleted, true);
+        item = kv_lower_bound(&s->map, NULL, 0);
+    }
+    for (; item && rows->bytes.size < bytes; item = kv_next(item)) {
         rows_put_key(rows, item);
     }
-    state_lease_rows(s, rows);
+    if (!item) {
+        state_lease_rows(s, rows);
+    }
+    return item;
+}
+
+void state_data_rows(const struct state *s, struct state_rows *rows)
+{
+    (void)state_data_rows_part(s, NULL, SIZE_MAX, rows);
 }
 
 /* ---- Rebuilding ---- */

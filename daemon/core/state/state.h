@@ -204,6 +204,10 @@ void state_forget_origins(struct state *s);
 
 /* Appends all rows except those of origins, in the order of their keys. */
 void state_data_rows(const struct state *s, struct state_rows *rows);
+/* The same in parts, for a state that does not change in between. Appends rows until `rows` has about
+ * `bytes`. `position` is NULL for the first part, and else the previous result. NULL: it was the last. */
+void *state_data_rows_part(const struct state *s, void *position, size_t bytes,
+                           struct state_rows *rows);
 
 /* ---- Rebuilding from rows (each once, any order) into a new state, then state_load_done ---- */
 

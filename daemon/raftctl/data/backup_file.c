@@ -15,7 +15,7 @@
 #include "base/crc.h"
 #include "base/fd.h"
 #include "base/mem.h"
-#include "raftctl/data/look.h"
+#include "core/state/audit.h"
 
 static const char magic[] = {'r', 'a', 'f', 't', 'd', ' ', 'b', 'a', 'c', 'k', 'u', 'p'};
 
@@ -45,6 +45,7 @@ struct reader {
     struct buf buf;
     enum stream_kind kind; /* of the last piece; 0: none yet */
     struct backup *backup;
+    struct audit *audit; /* of the rows so far */
     struct ctl_error *error;
 };
 
@@ -161,6 +162,16 @@ static int read_piece(struct reader *r)
                : damaged(r, "the checksum of the piece there differs");
 }
 
+static int take_row(void *reader, const void *key, size_t key_size, const void *value,
+                    size_t value_size)
+{
+    const struct reader *r = reader;
+
+    audit_count(r->audit, key, key_size, value, value_size, false);
+    return r->backup->state ? state_load_row(r->backup->state, key, key_size, value, value_size)
+                            : 0;
+}
+
 static int take_piece(struct reader *r)
 {
     struct backup *b = r->backup;
@@ -185,7 +196,7 @@ static int take_piece(struct reader *r)
         b->head.membership = NULL;
         break;
     case STREAM_ROWS:
-        code = stream_each_row(data, size, look_load_row, b->state);
+        code = stream_each_row(data, size, take_row, r);
         break;
     case STREAM_TAIL:
         code = stream_check_tail(data, size, r->counted);
@@ -199,25 +210,30 @@ static int take_piece(struct reader *r)
 static int take_end(struct reader *r)
 {
     struct backup *b = r->backup;
+    const struct stream_head *h = &b->head;
 
     b->bytes = r->at;
     if (r->kind != STREAM_TAIL) {
         return read_exactly(r, r->buf.data, 1); /* fails: the file is too short */
     }
-    if (state_load_done(b->state, b->head.index, b->head.term, b->head.revision, b->head.digest)) {
+    if (!audit_matches(r->audit, h->revision, h->digest) ||
+        (b->state && state_load_done(b->state, h->index, h->term, h->revision, h->digest))) {
         return ctl_fail(r->error, -RD_EINVALID,
-                        "%s is damaged: its rows have the digest %016" PRIx64
-                        ", and should have %016" PRIx64 ". Use another backup",
-                        r->name, state_digest(b->state), b->head.digest);
+                        "%s is damaged: its rows do not have the digest %016" PRIx64
+                        ". Use another backup",
+                        r->name, h->digest);
     }
+    b->keys = audit_keys(r->audit);
+    b->level = audit_level(r->audit);
     return 0;
 }
 
-static int load(int fd, const char *name, struct backup *out, struct ctl_error *e)
+static int read_backup(int fd, const char *name, bool keeps_rows, struct backup *out,
+                       struct ctl_error *e)
 {
-    struct reader r = {.name = name, .fd = fd, .backup = out, .error = e};
+    struct reader r = {.name = name, .fd = fd, .backup = out, .audit = audit_new(), .error = e};
 
-    *out = (struct backup){.state = state_new()};
+    *out = (struct backup){.state = keeps_rows ? state_new() : NULL};
     buf_reserve(&r.buf, 1);
     uint32_t format = 0;
     int code = read_magic(&r, &format);
@@ -225,17 +241,19 @@ static int load(int fd, const char *name, struct backup *out, struct ctl_error *
         code = take_piece(&r);
     }
     code = code ? code : take_end(&r);
-    if (code == 0 && format > 2 && format != state_level(out->state)) { /* it has no checksum */
+    if (code == 0 && format > 2 && format != out->level) { /* it has no checksum */
         code = ctl_fail(e, -RD_EINVALID, "%s is damaged: its format does not fit its data", name);
     }
     buf_done(&r.buf);
+    audit_free(r.audit);
     if (code) {
         backup_done(out);
     }
     return code;
 }
 
-int backup_load(const char *path, const char *name, struct backup *out, struct ctl_error *e)
+static int read_path(const char *path, const char *name, bool keeps_rows, struct backup *out,
+                     struct ctl_error *e)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
 
@@ -243,9 +261,14 @@ int backup_load(const char *path, const char *name, struct backup *out, struct c
         return ctl_fail(e, errno == EACCES ? -RD_EPERMISSION : -RD_EINVALID, "cannot open %s: %s",
                         name, err_text(-errno));
     }
-    int code = load(fd, name, out, e);
+    int code = read_backup(fd, name, keeps_rows, out, e);
     (void)close(fd);
     return code;
+}
+
+int backup_check(const char *path, const char *name, struct backup *out, struct ctl_error *e)
+{
+    return read_path(path, name, false, out, e);
 }
 
 const char *backup_file_name(const char *file)
@@ -253,19 +276,29 @@ const char *backup_file_name(const char *file)
     return strcmp(file, "-") == 0 ? "standard input" : file;
 }
 
-int backup_load_file(const char *file, struct backup *out, struct ctl_error *e)
+static int read_operand(const char *file, bool keeps_rows, struct backup *out, struct ctl_error *e)
 {
     if (!file[0]) {
         return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
     }
     if (strcmp(file, "-") != 0) {
-        return backup_load(file, file, out, e);
+        return read_path(file, file, keeps_rows, out, e);
     }
     if (isatty(STDIN_FILENO)) {
         return ctl_fail(e, -RD_EUSAGE,
                         "standard input is a terminal: give a FILE, or a backup through a pipe");
     }
-    return load(STDIN_FILENO, backup_file_name(file), out, e);
+    return read_backup(STDIN_FILENO, backup_file_name(file), keeps_rows, out, e);
+}
+
+int backup_check_file(const char *file, struct backup *out, struct ctl_error *e)
+{
+    return read_operand(file, false, out, e);
+}
+
+int backup_load_file(const char *file, struct backup *out, struct ctl_error *e)
+{
+    return read_operand(file, true, out, e);
 }
 
 void backup_done(struct backup *b)
@@ -280,8 +313,8 @@ void backup_put_text(const struct backup *b, struct buf *out)
     buf_printf(out,
                "%" PRIu64 " bytes, %" PRIu64 " key%s, as of entry %" PRIu64 ", revision %" PRIu64
                ", of cluster %s",
-               b->bytes, state_keys(b->state), state_keys(b->state) == 1 ? "" : "s", b->head.index,
-               b->head.revision, UUID_TEXT(&b->origin.cluster));
+               b->bytes, b->keys, b->keys == 1 ? "" : "s", b->head.index, b->head.revision,
+               UUID_TEXT(&b->origin.cluster));
 }
 
 json_t *backup_json(const struct backup *b)
@@ -430,8 +463,8 @@ int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error 
     if (fsync(w->fd) != 0 || lseek(w->fd, 0, SEEK_SET) != 0) {
         return cannot_write(w, errno, e);
     }
-    int code = load(w->fd, "what raftd sent", out, e);
-    if (code == 0 && !set_format(w, state_level(out->state))) {
+    int code = read_backup(w->fd, "what raftd sent", false, out, e);
+    if (code == 0 && !set_format(w, out->level)) {
         code = cannot_write(w, errno, e);
         backup_done(out);
     }

@@ -28,19 +28,23 @@ struct backup { /* complete and verified */
     struct stream_origin origin;
     struct stream_head head; /* its membership is in `membership` */
     struct blob *membership;
-    struct state *state;
-    uint64_t bytes; /* size of the file */
+    uint64_t keys;
+    unsigned level;
+    struct state *state; /* only after backup_load_file() */
+    uint64_t bytes;      /* size of the file */
 };
 
 /* Read and verify a whole file: checksums, order and length of the pieces, and the digest of the
  * rows. `name` is the name of the file in errors, which also give the offset. 0; or a negative
- * code, and there is nothing to free. */
-int backup_load(const char *path, const char *name, struct backup *out, struct ctl_error *e);
+ * code, and there is nothing to free. It needs memory for only one piece, because it often runs beside
+ * a raftd that has the same data. */
+int backup_check(const char *path, const char *name, struct backup *out, struct ctl_error *e);
 void backup_done(struct backup *b);
 
-/* For a FILE of the command line, where - is standard input: its name in messages, and
- * backup_load(). -RD_EUSAGE: the name is empty, or standard input is a terminal. */
+/* For a FILE of the command line, where - is standard input: its name in messages, backup_check(),
+ * and the same with the rows in `out->state`. -RD_EUSAGE: the name is empty, or standard input is a terminal. */
 const char *backup_file_name(const char *file);
+int backup_check_file(const char *file, struct backup *out, struct ctl_error *e);
 int backup_load_file(const char *file, struct backup *out, struct ctl_error *e);
 
 /* Append what a backup is: "812 bytes, 3 keys, as of entry ...". */
@@ -59,7 +63,7 @@ struct backup_writer {
 /* Begin a file beside `path`. NULL: in memory, for backup_send(). */
 int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e);
 int backup_add(struct backup_writer *w, const void *piece, size_t size, struct ctl_error *e);
-/* Sync the file, and verify it as backup_load() does. The caller frees `out`. */
+/* Sync the file, and verify it as backup_check() does. The caller frees `out`. */
 int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error *e);
 /* Give a verified file its final name, in the same directory. */
 int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e);

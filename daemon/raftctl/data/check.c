@@ -209,9 +209,8 @@ static int print_backup(const struct ctl *ctl, const struct backup *b, struct ct
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        json_t *all =
-            json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", ctl_number(state_keys(b->state)),
-                      "created_ms", ctl_number(b->origin.created_ms));
+        json_t *all = json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", ctl_number(b->keys),
+                                "created_ms", ctl_number(b->origin.created_ms));
         (void)json_object_update_new(all, backup_json(b));
         return ctl_print_json(all, e);
     }
@@ -225,7 +224,7 @@ static int print_backup(const struct ctl *ctl, const struct backup *b, struct ct
 static int check_backup(const struct ctl *ctl, const char *file, struct ctl_error *e)
 {
     struct backup backup = {0};
-    int code = backup_load_file(file, &backup, e);
+    int code = backup_check_file(file, &backup, e);
 
     if (code == -RD_EINVALID && (strcmp(file, "-") == 0 || access(file, F_OK) == 0)) {
         return report_problem(ctl, "not sound", e->message, e);

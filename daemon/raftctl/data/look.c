@@ -6,8 +6,8 @@
 #include "base/err.h"
 #include "base/mem.h"
 
-int look_load_row(void *state, const void *key, size_t key_size, const void *value,
-                  size_t value_size)
+static int load_row(void *state, const void *key, size_t key_size, const void *value,
+                    size_t value_size)
 {
     return state_load_row(state, key, key_size, value, value_size);
 }
@@ -15,7 +15,7 @@ int look_load_row(void *state, const void *key, size_t key_size, const void *val
 int look_load(struct store_offline *o, struct state *state)
 {
     const struct store_mark *mark = &store_offline_found(o)->mark;
-    int code = store_offline_rows(o, look_load_row, state);
+    int code = store_offline_rows(o, load_row, state);
 
     if (code == 0 && mark->at.index != 0) {
         code = state_load_done(state, mark->at.index, mark->at.term, mark->revision, mark->digest);
@@ -38,9 +38,30 @@ struct store_row *look_store_rows(const struct state_rows *rows)
     return out;
 }
 
-static struct blob *lone_membership(const void *self, const struct uuid *store)
+enum { PART_BYTES = 4 << 20 }; /* of the rows in one transaction */
+
+struct founding_writer {
+    const struct look_founding *founding;
+    void *position; /* of state_data_rows_part() */
+    struct state_rows rows;
+    struct store_row *store_rows; /* they point into `rows` */
+};
+
+static bool next_rows(void *writer, struct store_checkpoint *part)
 {
-    struct raft_member member = *(const struct raft_member *)self;
+    struct founding_writer *w = writer;
+
+    state_rows_clear(&w->rows);
+    w->position = state_data_rows_part(w->founding->state, w->position, PART_BYTES, &w->rows);
+    mem_free(w->store_rows);
+    part->rows = w->store_rows = look_store_rows(&w->rows);
+    part->rows_count = w->rows.count;
+    return w->position != NULL;
+}
+
+static struct blob *lone_membership(const void *writer, const struct uuid *store)
+{
+    struct raft_member member = ((const struct founding_writer *)writer)->founding->self;
     struct raft_membership *m = mem_zalloc(sizeof *m);
 
     member.store = *store;
@@ -53,24 +74,21 @@ static struct blob *lone_membership(const void *self, const struct uuid *store)
 int look_found(const void *founding, void *answer)
 {
     const struct look_founding *f = founding;
-    struct state_rows rows = {0};
+    struct founding_writer w = {.founding = f};
 
     (void)answer;
-    state_data_rows(f->state, &rows);
-    struct store_row *store_rows = look_store_rows(&rows);
     const struct store_beginning b = {.id = f->self.id,
                                       .cluster = f->cluster,
                                       .mark = {.at = f->at,
                                                .revision = state_revision(f->state),
                                                .digest = state_digest(f->state)},
                                       .membership = lone_membership,
-                                      .arg = &f->self,
-                                      .format = store_format_for(state_level(f->state)),
-                                      .rows = store_rows,
-                                      .rows_count = rows.count};
+                                      .next_rows = next_rows,
+                                      .arg = &w,
+                                      .format = store_format_for(state_level(f->state))};
     int code = store_offline_make(f->data_dir, &b);
-    mem_free(store_rows);
-    state_rows_done(&rows);
+    mem_free(w.store_rows);
+    state_rows_done(&w.rows);
     return code;
 }
 

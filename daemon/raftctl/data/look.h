@@ -26,8 +26,6 @@ int look_at_dir(const void *data_dir, void *look);
 int look_load(struct store_offline *o, struct state *state);
 /* The rows as the store takes them. They point into `rows`; the caller frees the array. */
 struct store_row *look_store_rows(const struct state_rows *rows);
-/* state_load_row() as a callback. */
-store_row_cb look_load_row;
 
 struct look_founding { /* the store of a new cluster */
     const char *data_dir;

@@ -124,7 +124,7 @@ static bool is_intact(const char *path)
     struct backup backup;
     struct ctl_error ignored;
 
-    if (backup_load(path, path, &backup, &ignored)) {
+    if (backup_check(path, path, &backup, &ignored)) {
         return false;
     }
     backup_done(&backup);

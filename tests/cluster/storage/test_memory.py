@@ -3,7 +3,7 @@ import contextlib
 
 import large_state
 import pytest
-from cost import MIB, resident_bytes
+from cost import MIB, peaks_of_command, resident_bytes
 from grpc_client import Connection, field
 from harness import CALM, wait_until
 from views import SHORT, installed
@@ -53,6 +53,17 @@ def test_a_deletion(node):
     large_state.put(node.api, range(KEYS), VALUE_BYTES)
     large_state.delete_all(node.api, KEYS)
     comes_down_to(node, empty + ENTRIES + 2 * SLACK)
+
+
+def test_the_peaks_of_the_commands_that_copy_the_data(node, tmp_path):
+    """A backup is verified beside a raftd that has the same data, so it must not load that data."""
+    large_state.put(node.api, range(KEYS), VALUE_BYTES)
+    file, restored = tmp_path / "backup", tmp_path / "restored"
+    for words, most in ((["backup", file], 2 * SLACK), (["check", file], 2 * SLACK),
+                        (["restore", file, "--data-dir", restored, "--force"], DATA * 6 // 5 + 4 * SLACK)):
+        assert peaks_of_command(node.command(*words, timeout="60s")).resident // MIB <= most // MIB, words[0]
+    assert node.ok("check", file)["keys"] == KEYS
+    assert node.ok("check", "--data-dir", restored)["ok"]
 
 
 def test_a_start_and_a_backup(node, tmp_path):

@@ -36,11 +36,22 @@ static struct blob *membership_of(const void *arg, const struct uuid *store)
     return blob_copy(store->bytes, sizeof store->bytes);
 }
 
-static int make(const char *dir)
+/* Gives one row in each part. */
+static bool next_row(void *given, struct store_checkpoint *part)
 {
     static const struct store_row rows[] = {
         {.key = "a", .key_size = 1, .value = "1", .value_size = 1},
         {.key = "b", .key_size = 1, .value = "2", .value_size = 1}};
+    uint32_t *count = given;
+
+    part->rows = &rows[(*count)++];
+    part->rows_count = 1;
+    return *count < 2;
+}
+
+static int make(const char *dir)
+{
+    uint32_t given = 0;
     const struct store_beginning b = {
         .id = FIXTURE_NODE,
         .cluster = {{1, 2, 3}},
@@ -48,8 +59,8 @@ static int make(const char *dir)
                  .revision = 30,
                  .digest = 4},
         .membership = membership_of,
-        .rows = rows,
-        .rows_count = 2};
+        .next_rows = next_row,
+        .arg = &given};
 
     return store_offline_make(dir, &b);
 }

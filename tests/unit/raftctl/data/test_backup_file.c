@@ -156,7 +156,7 @@ static void a_written_backup_can_be_read(void **state)
     assert_int_equal(files_count(), 1);
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 07777, 0600);
-    assert_int_equal(backup_load(path, "it", &b, &error), 0);
+    assert_int_equal(backup_load_file(path, &b, &error), 0);
     assert_int_equal(b.bytes, st.st_size);
     assert_int_equal(b.origin.node, 4);
     assert_int_equal(b.origin.cluster.bytes[0], 9);
@@ -169,6 +169,10 @@ static void a_written_backup_can_be_read(void **state)
     assert_int_equal(state_keys(b.state), 2);
     assert_true(state_get(b.state, "b", 1, &kv));
     assert_memory_equal(kv.value, "value", 5);
+    backup_done(&b);
+    assert_int_equal(backup_check(path, "it", &b, &error), 0);
+    assert_int_equal(b.keys, 2);
+    assert_null(b.state);
     backup_done(&b);
 }
 
@@ -196,7 +200,8 @@ static void assert_refused(const struct buf *bytes, size_t size)
     assert_true(fd >= 0);
     assert_int_equal(write(fd, bytes->data, size), size);
     (void)close(fd);
-    assert_int_equal(backup_load(path, "the file", &b, &error), -RD_EINVALID);
+    assert_int_equal(backup_load_file(path, &b, &error), -RD_EINVALID);
+    assert_int_equal(backup_check(path, "the file", &b, &error), -RD_EINVALID);
     assert_memory_equal(error.message, "the file ", 9);
 }
 
@@ -281,9 +286,9 @@ static void other_files_are_refused(void **state)
     assert_non_null(
         strstr(error.message, "has the format 4, and this raftctl reads formats up to 3"));
     buf_done(&text);
-    assert_int_equal(backup_load(dir, "the directory", &b, &error), -RD_EINVALID);
+    assert_int_equal(backup_check(dir, "the directory", &b, &error), -RD_EINVALID);
     assert_non_null(strstr(error.message, "cannot read the directory at byte 0"));
-    assert_int_equal(backup_load("/nonexistent", "/nonexistent", &b, &error), -RD_EINVALID);
+    assert_int_equal(backup_check("/nonexistent", "/nonexistent", &b, &error), -RD_EINVALID);
     assert_non_null(strstr(error.message, "cannot open /nonexistent"));
 }
 
@@ -318,7 +323,7 @@ static void an_earlier_backup_stays_until_then(void **state)
     assert_int_equal(backup_create(&w, path, &error), 0);
     backup_close(&w);
     assert_int_equal(files_count(), 1);
-    assert_int_equal(backup_load(path, "it", &b, &error), 0);
+    assert_int_equal(backup_check(path, "it", &b, &error), 0);
     backup_done(&b);
     write_one(); /* and is replaced then */
     assert_int_equal(files_count(), 1);
