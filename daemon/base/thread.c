@@ -1,15 +1,11 @@
 #include "base/thread.h"
 
-#include <poll.h>
 #include <signal.h>
-#include <stdatomic.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/mono.h"
-
-enum { LOOK_MS = 1 };
 
 /* A fault has to reach its handler in the thread that caused it: if that thread blocks the signal,
  * the kernel kills the process. */
@@ -36,13 +32,28 @@ int thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void
 struct timed_call {
     void (*work)(void *job);
     void *job;
-    atomic_bool is_left; /* by the thread or by its caller. The second to leave frees the call */
+    pthread_mutex_t mutex;
+    pthread_cond_t ended;
+    bool is_left; /* by the thread or by its caller. The second to leave frees the call */
 };
 
 static void timed_call_free(struct timed_call *call)
 {
+    (void)pthread_cond_destroy(&call->ended);
+    (void)pthread_mutex_destroy(&call->mutex);
     mem_free(call->job);
     mem_free(call);
+}
+
+/* Unlocks the mutex. Returns true if the other side has left before. */
+static bool timed_call_leave(struct timed_call *call)
+{
+    const bool is_last = call->is_left;
+
+    call->is_left = true;
+    rd_assert(pthread_cond_signal(&call->ended) == 0);
+    rd_assert(pthread_mutex_unlock(&call->mutex) == 0);
+    return is_last;
 }
 
 static void *timed_call_run(void *arg)
@@ -50,7 +61,8 @@ static void *timed_call_run(void *arg)
     struct timed_call *call = arg;
 
     call->work(call->job);
-    if (atomic_exchange(&call->is_left, true)) {
+    rd_assert(pthread_mutex_lock(&call->mutex) == 0);
+    if (timed_call_leave(call)) {
         timed_call_free(call);
     }
     return NULL;
@@ -59,20 +71,24 @@ static void *timed_call_run(void *arg)
 bool thread_call_within(uint32_t wait_ms, const char *name, void (*work)(void *job), void *job,
                         size_t job_size)
 {
-    const mono_ms until = mono_now_ms() + wait_ms;
+    const struct timespec until = mono_wait_until(wait_ms);
     struct timed_call *call = mem_alloc(sizeof *call);
     pthread_t thread;
+    int error = 0;
 
-    *call = (struct timed_call){work, mem_dup(job, job_size), false};
+    *call = (struct timed_call){.work = work, .job = mem_dup(job, job_size)};
+    rd_assert(pthread_mutex_init(&call->mutex, NULL) == 0);
+    rd_assert(pthread_cond_init(&call->ended, NULL) == 0);
     if (thread_start(&thread, name, timed_call_run, call)) {
         timed_call_free(call);
         return false;
     }
     (void)pthread_detach(thread);
-    while (!atomic_load(&call->is_left) && mono_now_ms() < until) {
-        (void)poll(NULL, 0, LOOK_MS);
+    rd_assert(pthread_mutex_lock(&call->mutex) == 0);
+    while (!call->is_left && error == 0) {
+        error = pthread_cond_clockwait(&call->ended, &call->mutex, CLOCK_MONOTONIC, &until);
     }
-    if (!atomic_exchange(&call->is_left, true)) {
+    if (!timed_call_leave(call)) {
         return false;
     }
     memcpy(job, call->job, job_size);
