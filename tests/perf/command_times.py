@@ -23,6 +23,7 @@ LAST_KEY = "last"
 POLL_S = 0.002
 REST_S = 0.5  # after a command that leaves work behind, so that the next command does not pay for it
 ETCD_SETTLES_S = 6  # etcd refuses a new member until all voters have been connected for 5 s
+CLAIM_S = 1  # a leader's status is a claim, and a step-down waits until it has expired
 REPEATS = 5  # of each quick command in a round
 TIMING = {"raft.election_timeout": "1s", "raft.heartbeat_interval": "100ms"}  # the defaults of etcd
 
@@ -165,7 +166,7 @@ def one_round(program: Program) -> Iterator[tuple[str, float]]:
     time.sleep(2 * REST_S)
     yield REMOVE, timed(program.removal(leader, node))
     program.discard(node)
-    time.sleep(REST_S)
+    time.sleep(CLAIM_S)
 
     yield STEP_DOWN, timed(program.step_down(leader))
     time.sleep(REST_S)
