@@ -38,6 +38,21 @@ static void one_becomes_three_through_each_kind_of_node(void **state)
     rig_done(&g);
 }
 
+/* The new node drops the first entries that it is sent, because it has not joined yet. */
+static void an_addition_waits_for_no_heartbeat(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    rig_grow(&g, 4, 3);
+    rig_run(&g, 1000);
+    const mono_ms began = g.now;
+    assert_code(add(&g, 1, 4), 0);
+    assert_int_equal(rig_member(&g, 1, 4)->role, RAFT_VOTER);
+    assert_in_range(g.now - began, 0, rig_config(1, 0).raft.heartbeat_ms / 2);
+    rig_done(&g);
+}
+
 static void without_waiting_the_answer_comes_for_the_learner(void **state)
 {
     (void)state;
@@ -704,6 +719,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_becomes_three_through_each_kind_of_node),
+        cmocka_unit_test(an_addition_waits_for_no_heartbeat),
         cmocka_unit_test(without_waiting_the_answer_comes_for_the_learner),
         cmocka_unit_test(a_learner_stays_one_until_it_is_promoted),
         cmocka_unit_test(progress_is_reported_but_not_too_often),

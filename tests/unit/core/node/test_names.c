@@ -370,6 +370,8 @@ static void grow_with_two_spare_hosts(struct rig *g)
     grow(g, 5, 3);
     rig_kill(g, 4);
     rig_kill(g, 5);
+    rig_read(g, 1, 100, 1000); /* with its lease, the leader begins a change at once */
+    assert_code(rig_wait(g, 100), 0);
 }
 
 static void of_two_invitations_with_one_name_one_is_refused(void **state)

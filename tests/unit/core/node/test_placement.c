@@ -323,6 +323,7 @@ static void run_line(const char *line, const char *text, struct buf *right)
     } else {
         for (const char *at = nodes; *at; at++) {
             run_on((raft_id)(*at - '0'), name, line);
+            g.woken[*at - '0'] = true; /* as in raftd, where each request ends with a turn */
         }
         run(20);
     }
