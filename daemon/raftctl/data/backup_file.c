@@ -25,6 +25,7 @@ enum {
     MAGIC_SIZE = sizeof magic + 4,
     FRAME_SIZE = 8,
     PIECE_MAX = 8 * 1024 * 1024, /* larger than any piece */
+    WRITEBACK_BYTES = 4 * 1024 * 1024,
 };
 
 static uint32_t sum_piece(uint32_t size, const void *piece)
@@ -428,8 +429,15 @@ int backup_add(struct backup_writer *w, const void *piece, size_t size, struct c
     uint32_t frame[2] = {htole32((uint32_t)size), htole32(sum_piece((uint32_t)size, piece))};
 
     static_assert(sizeof frame == FRAME_SIZE, "a size and a sum");
+    const uint64_t before = w->bytes;
     int code = write_all(w, frame, sizeof frame, e);
-    return code ? code : write_all(w, piece, size, e);
+
+    code = code ? code : write_all(w, piece, size, e);
+    if (w->bytes / WRITEBACK_BYTES != before / WRITEBACK_BYTES) {
+        /* The disk works while the rest arrives. The final fsync() reports its errors. */
+        (void)sync_file_range(w->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    }
+    return code;
 }
 
 static int sync_directory(const struct backup_writer *w, struct ctl_error *e)
@@ -453,18 +461,17 @@ static bool set_format(const struct backup_writer *w, unsigned level)
 {
     uint32_t format = htole32(level);
 
-    return level == FORMAT_MIN ||
-           (pwrite(w->fd, &format, sizeof format, sizeof magic) == sizeof format &&
-            fsync(w->fd) == 0);
+    return pwrite(w->fd, &format, sizeof format, sizeof magic) == sizeof format;
 }
 
 int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error *e)
 {
-    if (fsync(w->fd) != 0 || lseek(w->fd, 0, SEEK_SET) != 0) {
+    if (lseek(w->fd, 0, SEEK_SET) != 0) {
         return cannot_write(w, errno, e);
     }
     int code = read_backup(w->fd, "what raftd sent", false, out, e);
-    if (code == 0 && !set_format(w, out->level)) {
+    /* also after a failed check, which an error of the disk would explain */
+    if ((code == 0 && !set_format(w, out->level)) || fsync(w->fd) != 0) {
         code = cannot_write(w, errno, e);
         backup_done(out);
     }

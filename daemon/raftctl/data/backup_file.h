@@ -63,7 +63,7 @@ struct backup_writer {
 /* Begin a file beside `path`. NULL: in memory, for backup_send(). */
 int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e);
 int backup_add(struct backup_writer *w, const void *piece, size_t size, struct ctl_error *e);
-/* Sync the file, and verify it as backup_check() does. The caller frees `out`. */
+/* Verify the file as backup_check() does, and sync it. The caller frees `out`. */
 int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error *e);
 /* Give a verified file its final name, in the same directory. */
 int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e);
