@@ -8,13 +8,9 @@ import time
 
 import pytest
 from harness import AFTER_WRITES, CALM, ELECTION_TIMEOUT_S, wait_until
+from inject import Attached, hung
 from load import Load
-
-
-def fill(node):
-    """Write a log that keeps a new server busy for a while."""
-    done = node.run("--json", "bench", "--clients", "128", "--duration", "4s", "--size", "1K", "--keep")
-    assert done.returncode == 0, done
+from needs import needs_strace
 
 
 def value_on(node, key):
@@ -80,18 +76,18 @@ def test_add_without_waiting_promotes_later(make_cluster):
     cluster.agree_on({1: "voter", 2: "voter", 3: "voter", 4: "voter"})
 
 
-@pytest.mark.slow
+@needs_strace
 def test_a_new_leader_promotes_a_server_added_before(make_cluster):
     """The entry has the flag for the promotion, so the next leader promotes."""
     cluster = make_cluster(3).formed()
     leader = cluster.leader()
-    fill(leader)
     node = cluster.add_node()
-    added = leader.ok("add-server", 4, node.address, "--no-wait")
-    leader.kill()
+    with hung(node):  # it cannot catch up under this leader
+        added = leader.ok("add-server", 4, node.address, "--no-wait")
+        leader.kill()
+        assert cluster.roles(cluster.others(leader, node)[0]).get(4) != "voter"
     assert added["role"] == "learner"
     others = cluster.running()
-    assert cluster.roles(cluster.others(leader, node)[0]).get(4) != "voter", "its log was too short"
     cluster.agree_on({1: "voter", 2: "voter", 3: "voter", 4: "voter"}, among=others, seconds=30)
     leader.start()
 
@@ -330,6 +326,7 @@ def test_a_change_that_is_not_committed_is_shown_as_pending(trio):
 
 
 @pytest.mark.slow
+@needs_strace
 def test_progress_is_shown(make_cluster):
     """The output shows the current step and how far the new server is. -q prints nothing."""
     # The leader keeps all of the log, because a snapshot would arrive too soon to be seen.
@@ -353,10 +350,10 @@ def test_progress_is_shown(make_cluster):
     assert shown.returncode in (1, 5) and "dialling node 3" in shown.stderr, shown.stderr
     assert shown.stdout == ""
     first.ctl("remove-server", 3)
-    fill(first)
     for quiet in ([], ["-q"]):
         node = cluster.add_node()
-        shown = first.run("--timeout", "60s", *quiet, "add-server", node.id, node.address, text=True)
+        with Attached(node, "fdatasync:delay_enter=1500000:when=1", thread="raftd-journal"):  # it catches up slowly
+            shown = first.run("--timeout", "60s", *quiet, "add-server", node.id, node.address, text=True)
         assert shown.returncode == 0 and f"node {node.id}" in shown.stdout, shown
         told = re.search(r"catching up +\d+%", shown.stderr)
         assert not shown.stderr if quiet else told, shown.stderr
