@@ -8,6 +8,7 @@
 #include "core/raft/types.h"
 #include "store/fault.h"
 #include "store/long_work.h"
+#include "store/mapped.h"
 #include "store/record.h"
 
 static_assert(sizeof(size_t) == sizeof(raft_index), "MDB_INTEGERKEY takes keys of size_t");
@@ -313,6 +314,7 @@ static int verify_all(struct store_reader *r, const struct store_trust *trust, s
 {
     MDB_val key;
     MDB_val value;
+    struct store_mapped mapped = {0};
     raft_index last = 0;
     int rc = index_at(r->cursor, MDB_LAST, &last);
 
@@ -327,6 +329,7 @@ static int verify_all(struct store_reader *r, const struct store_trust *trust, s
         if (why) {
             return bad_entry(r, trust, w->next, why);
         }
+        store_mapped_add(&mapped, value);
         int code = cb(arg, &entry);
         blob_unref(entry.data);
         if (code == 0) {

@@ -7,6 +7,7 @@
 #include "store/dirty_pages.h"
 #include "store/fault.h"
 #include "store/long_work.h"
+#include "store/mapped.h"
 #include "store/record.h"
 #include "store/row.h"
 
@@ -235,6 +236,7 @@ static int load_rows(const struct store_rows *r, MDB_txn *txn, store_row_cb *cb,
     MDB_val key;
     MDB_val value;
     MDB_stat stat = {0};
+    struct store_mapped mapped = {0};
     uint64_t done = 0;
     int code = 0;
     int rc = mdb_stat(txn, r->dbi, &stat);
@@ -248,6 +250,7 @@ static int load_rows(const struct store_rows *r, MDB_txn *txn, store_row_cb *cb,
     while (code == 0 && (rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
         const struct store_row row = store_row_read(key, value);
 
+        store_mapped_add(&mapped, value);
         code = cb(arg, row.key, row.key_size, row.value, row.value_size);
         if (code == 0) {
             code = store_long_work_report("loading the state", "rows", ++done, stat.ms_entries);

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/minmax.h"
 #include "store/fault.h"
+#include "store/mapped.h"
 #include "store/row.h"
 
 #define GROWTH_MIN_BYTES (UINT64_C(64) << 20) /* the file may always grow by this */
@@ -16,6 +17,7 @@ struct store_snapshot {
     const struct store_rows *rows;
     MDB_txn *txn;
     MDB_cursor *cursor;
+    struct store_mapped mapped;
     uint64_t pages_at_open; /* pages of the file */
     uint64_t pages_more;    /* pages by which it may grow */
 };
@@ -72,6 +74,7 @@ int store_snapshot_next(struct store_snapshot *s, struct store_row *out)
     if (rc != 0) {
         return store_fault_report_running("the state cannot be read", s->rows->env->path, rc);
     }
+    store_mapped_add(&s->mapped, value);
     *out = store_row_read(key, value);
     return 1;
 }

@@ -13,7 +13,7 @@ import large_state
 from cost import MIB, Peaks, peaks_of_command, resident_bytes
 from gateway import Client
 from grpc_client import Connection, field, fields
-from harness import free_ports, wait_until
+from harness import wait_until
 
 REST_S = 8
 KEY_COST = 128  # the bytes that the quota adds for each key
@@ -92,11 +92,9 @@ def add_member(cluster: Any, leader: Any) -> Any:
         node = cluster.add_node(start=False)
         node.build = leader.build
         return node.start()
-    node = etcd.Node(cluster, len(cluster.nodes) + 1, *free_ports(cluster.address, 2))
+    node = cluster.add_node()
     with Client(leader.api) as client:
         client.ok("cluster/member/add", {"peerURLs": [node.peer_url]})
-    cluster.nodes.append(node)
-    cluster.flags = [*cluster.flags, "--initial-cluster-state=existing"]
     return node.start(wait=False)
 
 

@@ -140,7 +140,7 @@ static void find_maps(struct memory *m)
 }
 
 /* The pages stay in the kernel's cache, so a reader that needs one again does not wait for the
- * disk. A start, a backup or a snapshot reads all of them, and would double the resident memory. */
+ * disk. Checkpoints would map all of them over time, and so double the resident memory. */
 static void unmap_pages(const struct map *map)
 {
     (void)madvise(map->start, (size_t)((char *)map->end - (char *)map->start), MADV_DONTNEED);

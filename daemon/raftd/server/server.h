@@ -225,6 +225,7 @@ struct server {
     mono_ms checkpoint_at;  /* no checkpoint before this time */
     bool checkpoint_failed; /* the last checkpoint did not fit */
     uint32_t checkpoint_failures;
+    uint64_t checkpoint_keys;     /* the number of keys when the last checkpoint began */
     raft_index checkpoint_wanted; /* a client waits until the rows on disk are as of this entry */
     struct snapshot *closed_snapshots; /* a list of those whose last read is still under way */
     uint32_t rows_readers;             /* open snapshots and backups */

@@ -3,7 +3,7 @@ import contextlib
 
 import large_state
 import pytest
-from cost import MIB, peaks_of_command, resident_bytes
+from cost import MIB, Peaks, peak_bytes, peaks_of_command, resident_bytes
 from grpc_client import Connection, field
 from harness import CALM, wait_until
 from views import SHORT, installed
@@ -13,6 +13,7 @@ pytestmark = pytest.mark.no_sanitizer("a sanitizer has its own allocator")
 KEYS, VALUE_BYTES = 60_000, 1000
 DATA = KEYS * VALUE_BYTES
 ENTRIES = 16 * MIB  # the latest entries of the log, which stay in memory
+MAPPED = 16 * MIB  # of a file that is being read
 SLACK = 10 * MIB
 OPTIONS = {**CALM, **SHORT, "storage.history_bytes": "1M"}
 
@@ -70,8 +71,11 @@ def test_a_start_and_a_backup(node, tmp_path):
     most = resident_bytes(node) + DATA * 6 // 5 + ENTRIES + SLACK
     large_state.put(node.api, range(KEYS), VALUE_BYTES)
     node.restart()
+    assert peak_bytes(node) // MIB <= (most + MAPPED) // MIB
     comes_down_to(node, most)
-    node.ok("backup", tmp_path / "backup", timeout="60s")
+    with Peaks(node.pid) as peaks:
+        node.ok("backup", tmp_path / "backup", timeout="60s")
+    assert peaks.resident // MIB <= (most + MAPPED) // MIB
     comes_down_to(node, most)
 
 

@@ -1,0 +1,23 @@
+/* mapped.h - keeps a long read from mapping a whole data file into the process.
+ *
+ * Each page that LMDB has read counts as resident memory until it is unmapped, so a start or a snapshot
+ * would double that figure. An unmapped page stays in the kernel's cache, and pointers to it stay valid.
+ *
+ * Threads: that of the reader. */
+#ifndef RAFTD_STORE_MAPPED_H
+#define RAFTD_STORE_MAPPED_H
+
+#include <lmdb.h>
+#include <stdint.h>
+
+struct store_mapped {  /* of one read-only transaction. All zeros: it has read nothing */
+    char *start, *end; /* all values so far lie between these */
+    uintptr_t window;  /* the number of the window in which the last value ended */
+    size_t bytes;      /* an estimate of what is mapped */
+};
+
+/* Counts a value that the reader has got, and unmaps the earlier ones if they are many. The
+ * transaction has to be read-only, because the values of another one may lie in the heap. */
+void store_mapped_add(struct store_mapped *m, MDB_val value);
+
+#endif
