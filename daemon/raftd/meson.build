@@ -2,7 +2,7 @@
 raftd_needs = [admin, api, config, dns, health, monitor, net, node, openapi_documents, owners, store, survey, wire, libevent]
 raftd_parts_lib = static_library('raftd_parts',
   'server/addresses.c', 'server/errand.c', 'server/files.c', 'server/groups.c', 'server/health.c', 'server/holders.c', 'server/limits.c', 'server/snapshots.c',
-  'server/memory.c', 'server/peer_port.c', 'server/shared_read.c', 'server/stall.c',
+  'server/memory.c', 'server/memory_limit.c', 'server/peer_port.c', 'server/shared_read.c', 'server/stall.c',
   'show/application.c', 'show/application_list.c', 'show/verdicts.c',
   'show/lock_changes.c', 'show/lock_list.c', 'show/lock_log_lines.c', 'show/log_lines.c', 'show/metrics.c',
   'show/overview.c', 'show/look.c', 'show/past.c', 'show/report.c', 'show/service_json.c', 'show/start.c', 'show/view.c', 'show/web.c', 'show/holder_location.c', 'show/problems.c',

@@ -256,6 +256,7 @@ static int turn(struct server *s)
     raftd_cert_watch_turn(s);
     raftd_backup_result_turn(s);
     server_address_turn(s);
+    server_memory_limit_turn(s);
     server_health_turn(s);
     admin_flush(s->admin); /* 6 */
     admin_reap(s->admin);

@@ -176,6 +176,24 @@ static unsigned importance(const struct problem *p)
     return 8U * !p->is_minor + badness(p);
 }
 
+static bool follows_from_deaths(enum problem_code code)
+{
+    return code == PROBLEM_MEMBER_SILENT || code == PROBLEM_MEMBER_LAGS ||
+           code == PROBLEM_VOTER_UNSTEADY;
+}
+
+void problem_list_advise_by_cause(struct problem_list *list)
+{
+    PROBLEM_EACH (cause, list) {
+        for (struct problem *p = list->items; p < list->items + list->count; p++) {
+            if (cause->code == PROBLEM_SNAPSHOT_INTERRUPTED && p->member == cause->member &&
+                follows_from_deaths(p->code)) {
+                memcpy(p->advice, cause->advice, sizeof p->advice);
+            }
+        }
+    }
+}
+
 void problem_list_clear(struct problem_list *list)
 {
     list->count = list->left_out = 0;

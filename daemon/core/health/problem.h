@@ -143,6 +143,9 @@ void problem_list_clear(struct problem_list *list);
  * least important problem. */
 void problem_add(struct problem_list *list, const struct problem_draft *draft, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));
+/* A member that dies during each snapshot is also silent, behind and unsteady. This gives those problems
+ * the advice of their cause, because their own blames the network or the disk. */
+void problem_list_advise_by_cause(struct problem_list *list);
 /* Appends an advice with the subject of `about` in place of each placeholder, quoted for a shell.
  * If `about` is NULL or has no subject, each placeholder becomes NAME. */
 void problem_put_advice(const char *pattern, const struct problem_draft *about, struct buf *out);

@@ -128,6 +128,12 @@
     X(DISK_SLOW, "disk_slow", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
       "A member's disk is so slow that elections may fail.", \
       "Take other load off the disk of NAME, or raise election_timeout on all members and restart them. This warning ends 10 s after the last slow write.") \
+    X(MEMORY_LOW, "memory_low", MEMBER, WARNING, 0, 0, \
+      "The data comes close to the memory of a member's host or control group, so that member may soon be unable to start or to catch up.", \
+      "Give NAME more memory, or raise the limit of its unit or container. Or delete keys, and lower storage.state_max_bytes on all members.") \
+    X(SNAPSHOT_INTERRUPTED, "snapshot_interrupted", MEMBER, WARNING, 0, 0, \
+      "A member has died repeatedly while it received a snapshot, so the leader waits longer before each attempt.", \
+      "NAME probably lacks memory: look for \"out of memory\" in its kernel's log. Give it more memory, or raise the limit of its unit or container. Otherwise see the log of its raftd.") \
     X(FILES_LOST, "files_lost", MEMBER, CRITICAL, 0, PROBLEM_DEGRADES, \
       "The files of a running member were deleted, moved, replaced or cut short.", \
       "Do not restart raftd on NAME yet. If the files were only moved or hidden, put them back. Otherwise run raftctl backup FILE, on the leader if there is one. Then rebuild NAME, or restore that backup if no majority has its files: see \"Lost or damaged files\" in man raftd-recovery.") \

@@ -48,6 +48,7 @@ static void judge(const struct look *l, struct buf *line)
         families[i](l);
     }
     quorum_loss_find(l);
+    problem_list_advise_by_cause(l->list);
     l->out->verdict = health_judge(&facts, l->list, line);
     l->out->verdict.has_starting_service = services_any_starts(l);
     buf_done(&sentences.reason);

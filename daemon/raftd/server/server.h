@@ -176,6 +176,7 @@ struct server {
     struct tls_context *api_certs; /* the same with [api] client_ca; NULL: no [api] https */
     struct server_cert_files cert_files;
     struct server_address address;
+    mono_ms memory_check_at; /* memory_limit.c */
     struct server_backup backup;
     mono_ms started;
     uint64_t started_wall_ms; /* the same on the wall clock */
@@ -267,6 +268,9 @@ void server_address_advise(const struct config *config, const char *path, struct
 /* Sets `only_local`, logs that warning, and tells the node the URL of the [api] port. At the start and when the membership changes. */
 void server_address_review(struct server *s);
 void server_address_turn(struct server *s); /* finds out whether the host has lost its address */
+
+/* memory_limit.c: finds out whether the data comes close to the memory that raftd may use. */
+void server_memory_limit_turn(struct server *s);
 
 /* peer_port.c: whether other hosts may reach the port of the members. If they could without the
  * operator's choice, this appends a warning for a node with data, and else an error: -RD_ECONFIG. */

@@ -35,7 +35,9 @@ struct node_outgoing { /* the snapshot for one member */
     mono_ms heard;       /* last answer or question */
     mono_ms patience_ms; /* without an answer for this time, ask again */
     mono_ms again_at;    /* not begun: no attempt before this time */
-    uint32_t refused;    /* how often the receiver refused */
+    uint32_t failures;   /* each one doubles the time until the next attempt */
+    bool is_receiving;   /* its process was sent a snapshot, and has not installed or refused it */
+    uint32_t deaths;     /* how many of its processes have died in that state */
 };
 
 struct snapshot_send {
@@ -47,6 +49,8 @@ struct snapshot_send {
 void snapshot_send_turn(struct node *n);
 void snapshot_send_answered(struct node *n, const struct raft_msg *m);
 void snapshot_send_lost(struct node *n, raft_id peer);
+/* A member has a new process. `last` is the last hello of its previous one. */
+void snapshot_send_restarted(struct node *n, const struct peer_hello *last);
 /* entries after this one are needed by receivers of snapshots */
 raft_index snapshot_send_needed(const struct node *n);
 mono_ms snapshot_send_deadline(const struct node *n);

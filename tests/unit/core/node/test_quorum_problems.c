@@ -130,8 +130,8 @@ static void the_commands_have_ids_if_the_names_would_not_work(void **state)
     assert_code(add_learner(&g, 1, 4), 0);
     rig_kill(&g, 3);
     rig_run(&g, 32000);
-    assert_non_null(strstr(listed(&g, 1, PROBLEM_LEARNER_CAN_VOTE, true),
-                           "raftctl replace-server 3 4."));
+    assert_non_null(
+        strstr(listed(&g, 1, PROBLEM_LEARNER_CAN_VOTE, true), "raftctl replace-server 3 4."));
     rig_done(&g);
 }
 

@@ -485,6 +485,82 @@ static void a_restarted_receiver_gets_another_snapshot_at_once(void **state)
     rig_done(&g);
 }
 
+/* Runs until the leader has begun another snapshot, of which node 3 gets only a part. Returns how
+ * long the leader has waited. */
+static mono_ms await_attempt(struct rig *g)
+{
+    const uint32_t opened = g->disks[1].opened;
+    const mono_ms since = g->now;
+
+    allowed = 5;
+    while (g->disks[1].opened == opened) {
+        assert_true(g->now < since + 70000);
+        rig_step(g);
+    }
+    const mono_ms waited = g->now - since;
+    rig_run(g, 50);
+    return waited;
+}
+
+static void begin_first_attempt(struct rig *g)
+{
+    begin(g, 3, 3);
+    leave_behind(g, 3);
+    g->drop = stop_after_some;
+    rig_cut(g, 3, false);
+    (void)await_attempt(g);
+}
+
+static bool is_reported(const struct rig *g, raft_id by)
+{
+    return node_has_finding(g->nodes[by], 3, PROBLEM_SNAPSHOT_INTERRUPTED);
+}
+
+/* The second restart takes so long that the leader has given the transfer up. */
+static void the_leader_backs_off_from_a_receiver_that_keeps_dying(void **state)
+{
+    (void)state;
+    static const struct {
+        mono_ms down, wait;
+    } deaths[] = {{0, 0}, {8000, 2000}, {0, 4000}, {0, 8000}};
+    struct rig g;
+
+    begin_first_attempt(&g);
+    for (size_t i = 0; i < sizeof deaths / sizeof *deaths; i++) {
+        rig_kill(&g, 3);
+        rig_run(&g, deaths[i].down);
+        assert_true(node_deadline(g.nodes[1]) >= g.now);
+        rig_restart(&g, 3);
+        const mono_ms waited = await_attempt(&g);
+        assert_in_range(waited, deaths[i].wait, deaths[i].wait + 1000);
+        assert_int_equal(is_reported(&g, 1), i > 0);
+        assert_int_equal(is_reported(&g, 2), i > 0);
+    }
+    allowed = UINT32_MAX;
+    run_until_installed(&g, 3, 3000);
+    rig_run(&g, 1500);
+    assert_same_state(&g, 1, 3);
+    assert_false(is_reported(&g, 1) || is_reported(&g, 2));
+    rig_done(&g);
+}
+
+static void a_clean_stop_of_the_receiver_is_no_death(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    begin_first_attempt(&g);
+    for (int i = 0; i < 3; i++) {
+        rig_retire(&g, 3, 1000);
+        rig_run(&g, 20);
+        rig_restart(&g, 3);
+        const mono_ms waited = await_attempt(&g);
+        assert_in_range(waited, 0, 1000);
+    }
+    assert_false(is_reported(&g, 1));
+    rig_done(&g);
+}
+
 /* The receiver has all pieces, and its disk takes forty election timeouts to write them. */
 static void the_leader_waits_for_a_slow_disk(void **state)
 {
@@ -706,6 +782,8 @@ int main(void)
         cmocka_unit_test(a_receiver_whose_answers_are_late_keeps_its_pieces),
         cmocka_unit_test(a_transfer_continues_when_the_link_is_up_again),
         cmocka_unit_test(a_restarted_receiver_gets_another_snapshot_at_once),
+        cmocka_unit_test(the_leader_backs_off_from_a_receiver_that_keeps_dying),
+        cmocka_unit_test(a_clean_stop_of_the_receiver_is_no_death),
         cmocka_unit_test(the_leader_waits_for_a_slow_disk),
         cmocka_unit_test(the_next_leader_sends_its_own_snapshot_at_once),
         cmocka_unit_test(a_crash_after_the_state_was_written),
