@@ -13,7 +13,7 @@ pytestmark = pytest.mark.no_sanitizer("a sanitizer has its own allocator")
 KEYS, VALUE_BYTES = 60_000, 1000
 DATA = KEYS * VALUE_BYTES
 ENTRIES = 16 * MIB  # the latest entries of the log, which stay in memory
-MAPPED = 16 * MIB  # of a file that is being read
+MAPPED = 32 * MIB  # 16 MiB of each file that is being read
 SLACK = 10 * MIB
 OPTIONS = {**CALM, **SHORT, "storage.history_bytes": "1M"}
 
