@@ -79,6 +79,12 @@ const struct option option_table[OPTIONS] = {
      "on all nodes. If one of these services is down for 10s, the cluster is degraded, even if "
      "you have stopped the service on purpose.",
      0, 0, FIELD(locks), OPTION_WORDS, OPTION_EMPTY_OK | OPTION_RELOADABLE},
+    {"cluster", "replace_voter_after", "",
+     "If a voter has been silent for this time, such as 1m, it becomes a learner, and a learner "
+     "that has caught up becomes a voter in its place. A voter that has stopped cleanly gets at "
+     "least 5m. The same on all nodes. Default: raftd replaces no voter by itself.",
+     MS(1000), MINUTES(24 * 60), FIELD(replace_voter_after_ms), OPTION_DURATION,
+     OPTION_EMPTY_OK | OPTION_RELOADABLE},
 
     {"raft", "heartbeat_interval", "100ms",
      "Time between two heartbeats of the leader.",

@@ -51,7 +51,7 @@ struct option {
     unsigned flags;
 };
 
-enum { OPTIONS = 46 };
+enum { OPTIONS = 47 };
 extern const struct option option_table[OPTIONS];
 static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
 

@@ -119,6 +119,7 @@ static void take(struct server *s, struct config *fresh, bool tls_waits)
     node_set_uri(s->node, s->config->uri);
     node_set_applications(s->node, &s->config->applications);
     node_set_locks(s->node, &s->config->locks);
+    node_set_replace_after(s->node, s->config->replace_voter_after_ms);
     node_set_site(s->node, s->config->site);
     node_set_priority(s->node, (uint32_t)s->config->priority);
     server_groups_take(s);

@@ -187,6 +187,9 @@ static int take_output(struct server *s, const struct node_out *out)
     commands_answer(s, out->answers, out->answers_count);
     commands_status_forget(s); /* it is rendered once for all of these answers */
     show_log_lines_turn(s, out);
+    if (out->swap.index) {
+        commands_order_of_swap(s, &out->swap);
+    }
     server_files_note(s, out);
     node_witness(s->node, &s->leaders);
     if (out->hello_changed) {

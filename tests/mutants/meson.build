@@ -12,7 +12,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'certificates.toml', 'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
         'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
-        'planned.toml', 'removal.toml', 'successor.toml', 'files.toml', 'placement.toml', 'truth.toml'),
+        'planned.toml', 'removal.toml', 'successor.toml', 'files.toml', 'placement.toml', 'spares.toml', 'truth.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -35,7 +35,7 @@ unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
     'node/copies', 'node/drops', 'node/lost', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement', 'node/protocol',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/slowness',
-    'node/snapshots', 'node/space', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
+    'node/snapshots', 'node/space', 'node/spares', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/remains', 'state/summary']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
     '../unit/core' / name.replace('/', '/test_') + '.c',

@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "contestants.h"
 #include "sim.h"
+#include "swaps.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -187,6 +188,7 @@ void host_start(struct sim *s, struct sim_host *h)
     node_start(h->node, host_clock(s, h), &fresh);
     engine_start(s, h);
     applications_host_up(s, h);
+    swaps_host_up(s, h);
     host_room(h);
     sim_trace(s, h, "starts: store %u, start %llu of it, term %llu, entries %llu to %llu",
               h->store->id.bytes[1], (unsigned long long)h->store->incarnation,
@@ -380,6 +382,9 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     }
     if (out->fatal) {
         sim_violation(s, h, "the node wants to stop: %s: %s", err_name(out->fatal), out->fatal_why);
+    }
+    if (unable.membership && unable.membership != raft_membership(node_raft(h->node))->index) {
+        swaps_check_turn(s, h, &h->force);
     }
     check_turn(s, h);
     applications_note_turn(s, h);

@@ -21,7 +21,7 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "only entries that the state on its disk contains.",
     [12] =
         "A log has at most one uncommitted membership, and it differs from the one before by one "
-        "member.",
+        "member. Only a swap changes two: it demotes one, and chooses the other for a promotion.",
     [13] = "Only voters with the data directory that the membership names count: no learner, no "
            "removed server, no other directory under the same id.",
     [14] = "A read returns at least what was complete when it was asked.",
@@ -97,4 +97,7 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "see, each running member lists a critical problem that names the service, or that says "
            "that the member has no usable leader. No critical problem outlasts its cause by 15 s, "
            "and a planned step raises none.",
+    [39] =
+        "A leader swaps a voter for a learner only on request, or if `replace_voter_after` is set "
+        "and that voter has not answered it for that long. Each swap ends with a promotion.",
 };

@@ -14,6 +14,8 @@
  *                                         (rollouts.c)
  *   --truth                               with both: only the list of problems, held against
  *                                         the clients of services (truth.h)
+ *   --swaps                               with both: all faults and changes, and voters that a
+ *                                         learner replaces by itself (swaps.h)
  *
  * Exit status: 0 all seeds passed, 1 a violation, 2 usage. */
 #include <inttypes.h>
@@ -59,8 +61,8 @@ static int usage(void)
     (void)fprintf(stderr,
                   "usage: sim --seed N [--verbose] [MODE]\n"
                   "       sim --seeds FROM..TO [--jobs N] [--failures N] [MODE]\n"
-                  "MODE: --level-1, --no-contests, --copies, --dense, --planned, --rollouts or "
-                  "--truth\n");
+                  "MODE: --level-1, --no-contests, --copies, --dense, --planned, --rollouts, "
+                  "--truth or --swaps\n");
     return 2;
 }
 
@@ -87,7 +89,8 @@ static bool parse_flag(const char *word, struct sim_options *o)
     } flags[] = {{"--verbose", &o->verbose},        {"--no-contests", &o->no_contests},
                  {"--copies", &o->only_copies},     {"--dense", &o->is_dense},
                  {"--level-1", &o->level_1},        {"--planned", &o->only_planned},
-                 {"--rollouts", &o->only_rollouts}, {"--truth", &o->only_truth}};
+                 {"--rollouts", &o->only_rollouts}, {"--truth", &o->only_truth},
+                 {"--swaps", &o->only_swaps}};
 
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(word, flags[i].name) == 0) {
@@ -183,13 +186,18 @@ static void report_truth(const struct sim_stats *t)
                  t->outages, t->unnamed_ms_max, t->false_alarm_ms_max);
 }
 
-/* Have many seeds of --truth passed without a long outage? They have then proved nothing. */
-static bool lacks_outages(const struct shared *sh, const struct options *o)
+/* Returns true if many seeds have passed without the event that their mode is about. */
+static bool proves_nothing(const struct shared *sh, const struct options *o)
 {
-    if (!o->run.only_truth || sh->done < CHUNK || total_of(sh, o).outages) {
+    const struct sim_stats t = total_of(sh, o);
+    const char *missing = o->run.only_truth && !t.outages ? "an outage of over 15 s"
+                          : o->run.only_swaps && !t.swaps ? "a swap"
+                                                          : NULL;
+
+    if (!missing || sh->done < CHUNK) {
         return false;
     }
-    (void)fprintf(stderr, "FAILED: no seed has reached an outage of over 15 s\n");
+    (void)fprintf(stderr, "FAILED: no seed has reached %s\n", missing);
     return true;
 }
 
@@ -206,14 +214,15 @@ static void report(const struct shared *sh, const struct options *o, time_t star
         last ? "done: " : "", sh->done, o->to - o->from + 1, (long long)(time(NULL) - started),
         t.turns, t.messages, t.crashes, t.elections, t.entries, t.ops_done, t.reads_done, t.changes,
         t.handovers, t.claims, t.releases, t.shortened, t.wipes, t.trims, t.snapshots, t.restored);
-    (void)printf(
-        "%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
-        " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
-        " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64 " moves, %" PRIu64
-        " evictions, %" PRIu64 " recoveries, %" PRIu64 " memberships of 9 voters, %" PRIu64
-        " starts of copies, %" PRIu64 " planned stops",
-        t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories, t.gaps,
-        t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest, t.copies, t.stops);
+    (void)printf("%" PRIu64 " leases, %" PRIu64 " expiries, %" PRIu64 " keepalives, %" PRIu64
+                 " events, %" PRIu64 " cancellations, %" PRIu64 " loaded histories, %" PRIu64
+                 " passed gaps (%" PRIu64 " of ranges), %" PRIu64 " wins, %" PRIu64
+                 " moves, %" PRIu64 " evictions, %" PRIu64 " recoveries, %" PRIu64
+                 " memberships of 9 voters, %" PRIu64 " starts of copies, %" PRIu64
+                 " planned stops, %" PRIu64 " swaps (%" PRIu64 " with a leader that dies)",
+                 t.leases, t.expiries, t.keepalives, t.watched, t.cancellations, t.histories,
+                 t.gaps, t.range_gaps, t.wins, t.moves, t.evictions, t.recoveries, t.largest,
+                 t.copies, t.stops, t.swaps, t.swaps_cut);
     report_truth(&t);
     (void)fflush(stdout);
 }
@@ -273,7 +282,7 @@ static int run_range(const struct options *o)
         }
     }
     report(sh, o, started, true);
-    failures += lacks_outages(sh, o);
+    failures += proves_nothing(sh, o);
     munmap(sh, sizeof *sh);
     return failures ? 1 : 0;
 }

@@ -1,5 +1,6 @@
 /* The members of the cluster: every membership that was ever in a log, and the committed ones. */
 #include "sim.h"
+#include "swaps.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -170,7 +171,7 @@ static void check_neighbours(struct sim *s, const struct sim_host *h, const stru
                    a->of[i].auto_promote != b->of[i].auto_promote ||
                    (a->of[i].place != b->of[i].place && !gives_way(a, b, i));
     }
-    if (changed != 1 || b->voters == 0) {
+    if (changed != (swaps_between(a, b).voter ? 2 : 1) || b->voters == 0) {
         sim_breaks(s, h, 12, "the membership at %llu changes %u members, %u voters", (ull)b->index,
                    changed, b->voters);
     }

@@ -32,7 +32,7 @@ static bool may_shrink(const struct sim *s, const struct sim_change *c)
 
 uint32_t operator_shrinks(const struct sim *s)
 {
-    uint32_t n = 0;
+    uint32_t n = s->has_swaps; /* a swap begins with a demotion */
 
     for (uint32_t i = s->changes_count; i > 0 && s->changes_count - i < 64; i--) {
         n += may_shrink(s, &s->changes[i - 1]);

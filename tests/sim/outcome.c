@@ -1,6 +1,7 @@
 /* Invariant 16 for changes: each new membership was asked for, "done" means committed, and after
  * a refusal that promises no effect there is none. */
 #include "sim.h"
+#include "swaps.h"
 
 #include <string.h>
 
@@ -55,6 +56,9 @@ void outcome_committed(struct sim *s, const struct sim_host *h, const struct sim
     struct sim_change *only = NULL;
     uint32_t n = 0;
 
+    if (swaps_between(before, after).voter) { /* swaps.c has checked it */
+        return;
+    }
     for (uint32_t i = 0; i < s->changes_count; i++) {
         if (explains(&s->changes[i], &step)) {
             only = &s->changes[i];

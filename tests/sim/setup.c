@@ -1,4 +1,5 @@
 #include "setup.h"
+#include "swaps.h"
 
 #include <stdio.h>
 
@@ -217,6 +218,9 @@ void setup_all(struct sim *s)
     setup_knobs(s);
     if (s->is_dense) {
         setup_density(s);
+    }
+    if (s->has_swaps) {
+        swaps_setup(s);
     }
     setup_founders(s);
     setup_largest(s);

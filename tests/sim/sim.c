@@ -10,6 +10,7 @@
 #include "recovery.h"
 #include "setup.h"
 #include "stuck.h"
+#include "swaps.h"
 #include "truth.h"
 
 #include <stdio.h>
@@ -186,7 +187,7 @@ static void dispatch_churn(struct sim *s, struct sim_event *e)
     } else if (e->type == SIM_EV_AIM) {
         nemesis_aim(s, &s->hosts[e->host]);
     } else {
-        operator_act(s);
+        (s->has_swaps && sim_chance(s, 700000) ? swaps_act : operator_act)(s);
         if (sim_chance(s, 150000)) {
             operator_act(s);
         }
@@ -435,6 +436,7 @@ static struct sim *begin(uint64_t seed, uint64_t kind, const struct sim_options 
     s->mode = options->only_planned    ? " --planned"
               : options->only_rollouts ? " --rollouts"
               : options->only_truth    ? " --truth"
+              : options->only_swaps    ? " --swaps"
               : options->is_dense      ? " --dense"
                                        : "";
     s->verbose = options->verbose;
@@ -505,6 +507,7 @@ static void run_with_model(uint64_t seed, const struct sim_options *options,
     struct sim *s = begin(seed, 0x1ea5e5, options);
 
     s->level_1 = options->level_1;
+    s->has_swaps = options->only_swaps;
     s->is_founded_earlier = options->level_1 || options->no_contests || seed % 4 < 2;
     s->has_applications = (options->is_dense || !(options->level_1 || options->no_contests)) &&
                           hash64_mix(seed, 36) % 3 == 0;
@@ -566,6 +569,9 @@ void sim_run(uint64_t seed, const struct sim_options *options, struct sim_stats 
         return;
     }
     run_with_model(seed, options, total);
+    if (options->only_swaps) {
+        return;
+    }
     if (options->is_dense) {
         if (seed % 2) {
             run_comeback(seed, options, total);

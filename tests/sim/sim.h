@@ -423,6 +423,7 @@ struct sim_knobs {
     uint32_t faults; /* bit per enum in nemesis.c */
     uint32_t clients;
     sim_us think_max;
+    uint32_t replace_after_ms; /* swaps.h; 0: off */
 };
 
 struct sim_options {
@@ -434,12 +435,13 @@ struct sim_options {
     bool only_planned; /* only planned.h */
     bool only_rollouts;
     bool only_truth; /* only truth.h */
+    bool only_swaps; /* only swaps.h */
 };
 
 struct sim {
     uint64_t seed;
     const char *mode; /* the option that a repeat needs, after a blank; "": none */
-    bool is_dense, has_applications;
+    bool is_dense, has_applications, has_swaps;
     bool verbose, level_1;
     bool is_founded_earlier; /* at level 1, as in the stored data of the first releases */
     struct prng prng;
@@ -530,7 +532,7 @@ void sim_where(char *text, unsigned text_size);
 
 /* ---- invariants.c ---- */
 
-enum { SIM_INVARIANTS = 38 };
+enum { SIM_INVARIANTS = 39 };
 extern const char *const sim_invariants[SIM_INVARIANTS + 1]; /* [number]; 0 is none */
 
 /* ---- heap.c ---- */

@@ -23,6 +23,15 @@ static void list_text(uint64_t hash, char *text, size_t size)
     }
 }
 
+static void optional_duration_text(uint64_t ms, char *text, size_t size)
+{
+    if (ms == 1) {
+        (void)snprintf(text, size, "not set");
+    } else {
+        units_duration_text(ms, text, size);
+    }
+}
+
 static const struct {
     const char *key;
     void (*write)(uint64_t value, char *text, size_t size);
@@ -33,6 +42,7 @@ static const struct {
     [HEALTH_USERS] = {"api.users", file_text},
     [HEALTH_APPLICATIONS] = {"cluster.applications", list_text},
     [HEALTH_LOCKS] = {"cluster.locks", list_text},
+    [HEALTH_REPLACE_AFTER] = {"cluster.replace_voter_after", optional_duration_text},
 };
 
 static uint32_t count_with(const struct health_settings *members, uint32_t count,

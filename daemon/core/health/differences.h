@@ -15,6 +15,7 @@ enum health_setting {
     HEALTH_USERS,            /* a hash of the file of users */
     HEALTH_APPLICATIONS,     /* application_list_hash() */
     HEALTH_LOCKS,            /* the same */
+    HEALTH_REPLACE_AFTER,    /* ms; 1: not set */
     HEALTH_SETTINGS,
 };
 

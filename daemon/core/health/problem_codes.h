@@ -106,6 +106,9 @@
     X(LEARNER_CAN_VOTE, "learner_can_vote", MEMBER, WARNING, 0, 0, \
       "A voter is down, and a learner that has caught up could replace it.", \
       "If NAME will not return soon, run raftctl replace-server {NAME} LEARNER.") \
+    X(PROMOTION_PENDING, "promotion_pending", MEMBER, WARNING, 5, 0, \
+      "A learner was chosen to replace a voter, but does not vote yet.", \
+      "Run raftctl promote {NAME}, which says what prevents the promotion. If NAME is lost, run raftctl demote {NAME}, and promote another learner.") \
     X(LIMIT_REACHED, "limit_reached", MEMBER, WARNING, 0, 0, \
       "In the last minute, a member has refused clients because of a limit.", \
       "Run raftctl status on NAME, which says how to raise that limit, or stop some clients.") \

@@ -15,8 +15,8 @@ static int fold_case(char c)
     return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
 }
 
-/* Ignores case. Unlike strcasecmp(), this does not depend on the locale, so all members agree. */
-static bool is_same_site(const char *a, const char *b)
+/* Unlike strcasecmp(), this does not depend on the locale, so all members agree. */
+bool sites_are_same(const char *a, const char *b)
 {
     while (*a && fold_case(*a) == fold_case(*b)) {
         a++;
@@ -31,16 +31,30 @@ static uint32_t voters_at(const struct sites *s, const char *site, uint32_t end)
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < end; i++) {
-        count += is_same_site(s->of_voters[i], site);
+        count += sites_are_same(s->of_voters[i], site);
     }
     return count;
 }
 
+static bool holds_quorum(const struct sites *s, const char *site)
+{
+    return site[0] && s->count - voters_at(s, site, s->count) <= s->count / 2;
+}
+
+bool sites_depend_on_one(const struct sites *s)
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (holds_quorum(s, s->of_voters[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool sites_need(const struct sites *s, const char *site)
 {
-    const uint32_t others = s->count - voters_at(s, site, s->count);
-
-    return site[0] && others > voters_at(s, "", s->count) && others <= s->count / 2;
+    return holds_quorum(s, site) &&
+           voters_at(s, site, s->count) + voters_at(s, "", s->count) < s->count;
 }
 
 bool sites_need_first(const struct sites *s, uint32_t voter)

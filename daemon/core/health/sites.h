@@ -16,6 +16,9 @@ struct sites {
 };
 
 void sites_add(struct sites *s, const char *site); /* one more voter. NULL is as "" */
+bool sites_are_same(const char *a, const char *b); /* ignores the case of A to Z */
+/* Returns true if the loss of some site would end the quorum, even if no other site is known. */
+bool sites_depend_on_one(const struct sites *s);
 /* Would the loss of this site end the quorum? A voter without a site outlasts that loss. False if no
  * voter is known to be at another site: such a cluster was not built to outlast one. */
 bool sites_need(const struct sites *s, const char *site);

@@ -3,16 +3,6 @@
 
 #include "core/node/internal.h"
 
-void node_messages_lost(struct node *n, raft_id peer)
-{
-    writes_lost(n, peer);
-    report_lost(n, peer);
-    keepalives_lost(n, peer);
-    change_client_lost(n, peer);
-    snapshot_send_lost(n, peer);
-    core_step(n, &(struct raft_event){.type = RAFT_EV_LINK_DOWN, .peer = peer});
-}
-
 void node_link_up(struct node *n, raft_id id, const char *address)
 {
     struct node_peer *peer = known_find(n, id);
@@ -92,7 +82,7 @@ void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
         membership_find(raft_membership(n->raft), peer)) {
         refusals_note_conflict(n, &n->refusals.estranged, peer);
     }
-    refusals_note_failed_dial(n, peer, code, why);
+    refusals_note_failed_dial(n, peer, code, why, signs.is_mute);
     change_server_unreachable(n, peer, code, why, signs);
     address_failed(n, peer, signs.is_unresolved);
 }

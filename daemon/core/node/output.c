@@ -165,4 +165,5 @@ void node_out_clear(struct node *n)
     out->began.motive = MOTIVE_NONE;
     out->began.application[0] = '\0';
     out->snapshot.how = 0;
+    out->swap.index = 0;
 }

@@ -158,7 +158,8 @@ static void find_differences(const struct look *l)
                                                [HEALTH_STATE_MAX] = told.state_max_bytes,
                                                [HEALTH_USERS] = told.users,
                                                [HEALTH_APPLICATIONS] = told.applications,
-                                               [HEALTH_LOCKS] = told.locks},
+                                               [HEALTH_LOCKS] = told.locks,
+                                               [HEALTH_REPLACE_AFTER] = told.replace_after_ms},
                                               node_has_namesake(l->node, id)};
     }
     for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {

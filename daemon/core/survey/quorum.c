@@ -1,34 +1,21 @@
 /* The problems of the quorum that no failure shows yet: a site that it cannot lose, a voter that
- * drops out, a dead voter that a learner could replace, and members that `recover` has removed. */
+ * drops out, a dead voter that a learner could replace, a promotion that is overdue, and members that `recover` has removed. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "core/health/sites.h"
+#include "core/raft/membership.h"
 #include "core/survey/look.h"
 
 #define MEMBER_EACH(m, l)                                                                          \
     for (const struct node_member_health *(m) = (l)->members->members;                             \
          (m) < (l)->members->members + (l)->members->count; (m)++)
 
-/* A voter counts as down after so long. One that has stopped cleanly may be rebooting. */
-enum { FAILED_MS = 30000, REBOOT_MS = 300000 };
-
-/* Returns the sites of the voters, with `newcomer` in the place of `leaver`. Both may be 0. */
-static struct sites sites_of(const struct look *l, raft_id leaver, raft_id newcomer)
-{
-    struct sites sites = {0};
-
-    MEMBER_EACH (m, l) {
-        if (m->role == RAFT_VOTER ? m->id != leaver : m->id == newcomer) {
-            sites_add(&sites, node_member_site(l->node, m->id));
-        }
-    }
-    return sites;
-}
+enum { DOWN_MS = 30000 }; /* after this time, a learner is suggested in the place of a voter */
 
 static void find_sites(const struct look *l)
 {
-    const struct sites sites = sites_of(l, 0, 0);
+    const struct sites sites = node_sites(l->node, 0, 0);
     struct buf text = BUF_INIT;
 
     for (uint32_t i = 0; i < sites.count; i++) {
@@ -59,45 +46,6 @@ static void find_unsteady(const struct look *l)
 
 /* ---- A learner in the place of a voter ---- */
 
-static bool is_in_maintenance(const struct look *l, raft_id id)
-{
-    return node_in_maintenance(l->node, &(struct permit){0}) == id;
-}
-
-static bool is_down(const struct look *l, const struct node_member_health *m)
-{
-    const bool has_failed = node_dropped_ms_ago(l->node, m->id) <= m->silent_ms;
-
-    return m->role == RAFT_VOTER && m->silent_ms >= (has_failed ? FAILED_MS : REBOOT_MS) &&
-           !is_in_maintenance(l, m->id);
-}
-
-static bool could_vote(const struct look *l, const struct node_member_health *m)
-{
-    return m->role == RAFT_LEARNER && m->ability == RAFT_SOUND && !is_in_maintenance(l, m->id) &&
-           !node_has_finding(l->node, m->id, PROBLEM_FILES_DAMAGED);
-}
-
-/* Returns the learner that should take this voter's place; NULL: none can. `taken` has a bit for
- * each row that is ruled out. A learner comes first if its own site will not hold the quorum. */
-static const struct node_member_health *learner_for(const struct look *l, raft_id voter,
-                                                    uint32_t taken)
-{
-    const struct node_member_health *first = NULL;
-
-    MEMBER_EACH (m, l) {
-        if (could_vote(l, m) && !(taken >> (m - l->members->members) & 1)) {
-            const struct sites sites = sites_of(l, voter, m->id);
-
-            if (!sites_need(&sites, node_member_site(l->node, m->id))) {
-                return m;
-            }
-            first = first ? first : m;
-        }
-    }
-    return first;
-}
-
 /* Appends the member's name if a shell and raftctl would take it for this member, and else its id. */
 static void put_argument(const struct look *l, raft_id id, struct buf *out)
 {
@@ -112,8 +60,10 @@ static void put_argument(const struct look *l, raft_id id, struct buf *out)
     }
 }
 
-static void add_replacement(const struct look *l, raft_id voter, raft_id learner)
+static void add_replacement(const struct look *l, raft_id voter, struct node_spare spare)
 {
+    const raft_id learner = spare.id;
+    const bool is_blocked = spare.obstacle && node_replace_after(l->node);
     struct problem_draft draft = look_draft_on(l, PROBLEM_LEARNER_CAN_VOTE, voter);
     struct buf advice = BUF_INIT;
 
@@ -123,8 +73,10 @@ static void add_replacement(const struct look *l, raft_id voter, raft_id learner
     put_argument(l, learner, &advice);
     buf_put_u8(&advice, '.');
     draft.advice = buf_str(&advice);
-    problem_add(l->list, &draft, "%s is down, and the learner %s could vote in its place",
-                node_label(l->node, voter).text, node_label(l->node, learner).text);
+    problem_add(l->list, &draft, "%s is down, and the learner %s could vote in its place%s%s",
+                node_label(l->node, voter).text, node_label(l->node, learner).text,
+                is_blocked ? ". raftd does not swap them by itself, because that learner " : "",
+                is_blocked ? spare.obstacle : "");
     buf_done(&advice);
 }
 
@@ -133,12 +85,33 @@ static void find_learners(const struct look *l)
     uint32_t taken = 0;
 
     MEMBER_EACH (m, l) {
-        const struct node_member_health *learner =
-            is_down(l, m) ? learner_for(l, m->id, taken) : NULL;
+        if (node_voter_is_down(l->node, m, DOWN_MS)) {
+            const struct node_spare spare = node_spare_for(l->node, l->members, m->id, &taken);
 
-        if (learner) {
-            taken |= 1U << (learner - l->members->members);
-            add_replacement(l, m->id, learner->id);
+            if (spare.id) {
+                add_replacement(l, m->id, spare);
+            }
+        }
+    }
+}
+
+/* A swap stores nothing of its own. It leaves a learner with `auto_promote`, which was added before that
+ * entry, beside one without. A new member that is catching up is no problem. */
+static void find_promotions(const struct look *l)
+{
+    const struct raft_membership *all = raft_membership(node_raft(l->node));
+    const struct raft_member *end = all->members + all->members_count;
+    bool has_demoted = false;
+
+    for (const struct raft_member *m = all->members; m < end; m++) {
+        has_demoted |= m->role == RAFT_LEARNER && !m->auto_promote;
+    }
+    for (const struct raft_member *m = all->members; has_demoted && m < end; m++) {
+        if (m->auto_promote && m->session < all->index && !membership_is_invitation(&m->store)) {
+            const struct problem_draft draft = look_draft_on(l, PROBLEM_PROMOTION_PENDING, m->id);
+
+            problem_add(l->list, &draft, "%s is to become a voter, but does not vote yet",
+                        node_label(l->node, m->id).text);
         }
     }
 }
@@ -167,6 +140,7 @@ void quorum_find(const struct look *l)
     if (!l->list->is_partial) {
         find_lost(l);
         find_learners(l);
+        find_promotions(l);
         find_unsteady(l);
         find_sites(l);
     }

@@ -28,7 +28,7 @@ static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HEL
 #define HELLO_FIELDS(X) \
     X(id) X(incarnation) X(empty) X(election_timeout_ms) X(disk_low) X(survivor) X(process) \
     X(session) X(membership_index) X(dialled) X(heartbeat_ms) X(users) X(state_max_bytes) \
-    X(is_copy) X(applications) X(locks) X(is_stopping)
+    X(is_copy) X(applications) X(locks) X(is_stopping) X(replace_after_ms)
 /* clang-format on */
 
 static bool binding_is_valid(const Raftd__Peer__Binding *b)
@@ -227,10 +227,11 @@ static bool omit_name(struct peer_hello *h, bool is_linked)
 
 static bool omit_settings(struct peer_hello *h)
 {
-    const bool had_one =
-        h->heartbeat_ms || h->users || h->applications || h->locks || h->state_max_bytes;
+    const bool had_one = h->heartbeat_ms || h->users || h->applications || h->locks ||
+                         h->state_max_bytes || h->replace_after_ms;
 
     h->state_max_bytes = h->heartbeat_ms = h->users = h->applications = h->locks = 0;
+    h->replace_after_ms = 0;
     return had_one;
 }
 

@@ -115,7 +115,8 @@ void commands_order_begin(struct server *s, struct slot *slot, const struct admi
                           raft_id member);
 void commands_order_end(struct server *s, const struct slot *slot, int code); /* of any request */
 void commands_order_of_call(struct server *s, const struct node_answer *a); /* before it gets `a` */
-void commands_orders_send(struct server *s, raft_id to);                    /* 0: to all members */
+void commands_order_of_swap(struct server *s, const struct node_swap *swap);
+void commands_orders_send(struct server *s, raft_id to); /* 0: to all members */
 void commands_orders_receive(struct server *s, raft_id from, const struct blob *orders);
 
 void commands_identify_turn(struct server *s); /* identify.c: answers the probes that have ended */

@@ -5,6 +5,7 @@
  * request is recorded. Orders are not entries of the log, so they need no quorum. */
 #include <stdio.h>
 
+#include "base/crc.h"
 #include "base/entropy.h"
 #include "base/err.h"
 #include "base/human.h"
@@ -157,6 +158,20 @@ void commands_order_of_call(struct server *s, const struct node_answer *a)
         o.at_ms -= o.took_ms;
         note(s, &o);
     }
+}
+
+/* Two leaders may report one swap, so the id of the record depends only on the entry. */
+void commands_order_of_swap(struct server *s, const struct node_swap *swap)
+{
+    const struct uuid cluster = calls_cluster(&s->calls);
+    struct order o = order_of(s, NULL, "replace-voter", 0);
+
+    o.id = hash64(swap->index, &cluster, sizeof cluster);
+    (void)snprintf(o.user, sizeof o.user, "replace_voter_after");
+    (void)snprintf(o.arguments, sizeof o.arguments, "%.75s with %.75s",
+                   node_label(s->node, swap->voter).text, node_label(s->node, swap->learner).text);
+    set_end(&o, 0, 0, 0);
+    note(s, &o);
 }
 
 /* ---- `begin-order` and `end-order` ---- */

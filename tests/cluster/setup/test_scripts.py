@@ -142,11 +142,11 @@ def test_without_apt_the_tests_run(no_apt):
     with_tests(no_apt.project, "time.sleep(1)")  # a quicker test is not listed
     done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
     assert done.returncode == 0 and re.search(r"cluster +1 passed, 0 failed", done.stdout), done
-    assert re.search(r"sim +10 passed, 0 failed", done.stdout) and done.stdout.endswith("\n44 passed, 0 failed\n"), done
+    assert re.search(r"sim +10 passed, 0 failed", done.stdout) and done.stdout.endswith("\n54 passed, 0 failed\n"), done
     steps, slowest = done.stdout.partition("time of each step")[2].split("slowest tests:\n")
     assert re.findall(r"\d s  (\w+) +(\S+)\n", steps) == [
         ("main", "build"), ("main", "unit-io"), ("main", "cluster"), ("side", "unit"), ("idle", "sim"),
-        ("idle", "sim-dense"), ("idle", "sim-planned"), ("idle", "sim-truth")]
+        ("idle", "sim-dense"), ("idle", "sim-planned"), ("idle", "sim-swaps"), ("idle", "sim-truth")]
     assert "cluster: tests.cluster.test_one::test" in re.findall(r"\d s  (.*)", slowest)
     assert " unit: core/unit\n" in (no_apt.project / "build/test-logs/durations.txt").read_text()
 
@@ -156,7 +156,7 @@ def test_a_failure_in_any_lane_fails_the_run(no_apt):
     with_tests(no_apt.project, "assert False", simulator='[ "$2" != 21..40 ]')
     (no_apt.project / "meson.build").write_text(SMALL_RAFTD.replace("'true'", "'false'"))
     done = no_apt.run("test", "--only", "unit", "--only", "sim", "--only", "cluster")
-    assert done.returncode == 1 and done.stdout.endswith("\n40 passed, 4 failed\n"), done
+    assert done.returncode == 1 and done.stdout.endswith("\n50 passed, 4 failed\n"), done
     assert set(re.findall(r"^failed: (\S+): ", done.stdout, re.M)) == {"unit", "unit-io", "sim", "cluster"}
 
     (no_apt.project / "meson.build").write_text(SMALL_RAFTD + "error('broken')\n")

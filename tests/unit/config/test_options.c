@@ -43,6 +43,7 @@ static void table_has_the_released_keys(void **state)
                                 "cluster.member= repeatable\n"
                                 "cluster.applications= reloadable\n"
                                 "cluster.locks= reloadable\n"
+                                "cluster.replace_voter_after= reloadable\n"
                                 "raft.heartbeat_interval=100ms\n"
                                 "raft.election_timeout=500ms\n"
                                 "raft.shutdown_transfer_timeout= reloadable\n"

@@ -138,7 +138,7 @@ static bool hand_over_first(struct node *n, struct node_task *t)
 }
 
 /* The entry renews no lease, so no release changes anything for it. */
-static void begin_trial(struct node *n, struct node_task *t)
+raft_index change_server_begin_trial(struct node *n)
 {
     static const uint8_t note = STOPWATCH_RENEWED;
     struct blob *data = blob_copy(&note, 1);
@@ -147,8 +147,7 @@ static void begin_trial(struct node *n, struct node_task *t)
                                       .propose = {.data = data, .is_noop = true}});
     blob_unref(data);
     rd_assert(n->fx.propose_code == 0); /* the core would have taken a change */
-    t->trial = n->fx.propose_index;
-    task_retry_soon(n, t);
+    return n->fx.propose_index;
 }
 
 static bool propose(struct node *n, struct node_task *t, const struct raft_change *c)
@@ -165,7 +164,8 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
         return hand_over_first(n, t);
     }
     if (n->fx.lacks_trial && t->trial == RAFT_TRIAL_WANTED) {
-        begin_trial(n, t);
+        t->trial = change_server_begin_trial(n);
+        task_retry_soon(n, t);
         return true;
     }
     if (n->fx.request_code) {

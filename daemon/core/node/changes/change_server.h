@@ -15,6 +15,9 @@ struct change_server {
 
 void change_server_on_ask(struct node *n, raft_id from, const struct peer_change *change);
 void change_server_turn(struct node *n);
+/* Appends the entry that a change of the voters waits for, after the core has answered with
+ * `lacks_trial`. Returns its index. */
+raft_index change_server_begin_trial(struct node *n);
 /* A connection to this peer failed. */
 void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why,
                                struct peer_signs signs);

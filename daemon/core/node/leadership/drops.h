@@ -1,4 +1,4 @@
-/* drops.h - when each voter has dropped out lately. The leader counts, and its report tells all
+/* drops.h - when each member has dropped out recently. The leader counts, and its report tells all
  * (leader_report.h). So the count outlasts a leader. node.h has the view. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_DROPS_H
 #define RAFTD_CORE_NODE_LEADERSHIP_DROPS_H
@@ -19,8 +19,10 @@ struct drops {
     mono_ms sound_since; /* this leader has had a majority without a break; 0: it has none */
 };
 
-void drops_turn(struct node *n); /* counts the voters that have just dropped out */
+void drops_turn(struct node *n); /* counts the members that have just dropped out */
 struct peer_drops drops_of(const struct node *n, raft_id id);                /* as of now */
 void drops_take(struct node *n, raft_id id, const struct peer_drops *drops); /* keeps them */
+/* On the leader: returns true if another member that answers has a link to this one. */
+bool drops_is_reached_by_another(const struct node *n, raft_id id);
 
 #endif

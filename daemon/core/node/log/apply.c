@@ -23,6 +23,7 @@ static void apply_membership(struct node *n, const struct raft_entry *e)
             reads_removed(n);
         }
     }
+    spares_applied(n, m);
     mem_free(m);
 }
 

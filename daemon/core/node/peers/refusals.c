@@ -157,7 +157,8 @@ static void forget_dials(struct node *n, raft_id peer)
     r->dials_count = kept;
 }
 
-void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why)
+void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why,
+                               bool is_mute)
 {
     struct refusals *r = &n->refusals;
 
@@ -166,7 +167,8 @@ void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const cha
         r->dials = mem_grow(r->dials, r->dials_count, &r->dials_capacity, sizeof *r->dials);
         struct failed_dial *dial = &r->dials[r->dials_count++];
 
-        *dial = (struct failed_dial){.peer = peer, .was_refused = code != -RD_EUNREACHABLE};
+        *dial = (struct failed_dial){
+            .peer = peer, .was_refused = code != -RD_EUNREACHABLE, .is_mute = is_mute};
         (void)snprintf(dial->why, sizeof dial->why, "%s", why);
     }
 }

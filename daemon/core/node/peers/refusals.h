@@ -20,6 +20,7 @@ struct node_refusal {
 struct failed_dial { /* the last attempt to connect to a node, if no hello has come since */
     raft_id peer;
     bool was_refused; /* the node runs, but one side has refused the hello of the other */
+    bool is_mute;     /* its host has accepted the connection, but no hello came */
     char why[PEER_WHY_SIZE];
 };
 
@@ -49,7 +50,8 @@ struct refusals {
 
 void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refusal);
 /* Remembers why a connection to a member has failed. `why` is copied. */
-void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why);
+void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why,
+                               bool is_mute);
 /* Returns NULL if no attempt has failed since the last hello of that member. Borrowed. */
 const struct failed_dial *refusals_failed_dial(const struct node *n, raft_id peer);
 /* Returns since when such refusals have proved that this node was removed; 0: this one does not. */

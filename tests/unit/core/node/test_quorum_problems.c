@@ -116,6 +116,42 @@ static void each_dead_voter_gets_another_learner_that_has_caught_up(void **state
     rig_done(&g);
 }
 
+static void switch_swaps_on(struct rig *g)
+{
+    for (raft_id id = 1; id <= g->count; id++) {
+        node_set_replace_after(g->nodes[id], 5000);
+        node_set_drained(g->nodes[id], false); /* a node reports on its host only after this call */
+    }
+}
+
+static void a_warning_stands_until_the_chosen_learner_votes(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow_with_learners(&g, 3, 1);
+    switch_swaps_on(&g);
+    rig_kill(&g, 3);
+    rig_run(&g, 4500);
+    held_above = rig_view(&g, 1).last + 1; /* the trial passes, and the swap waits */
+    g.drop = drop_memberships;
+    for (int i = 0; i < 1000 && !rig_member(&g, 1, 4)->auto_promote; i++) {
+        rig_step(&g);
+    }
+    rig_kill(&g, 4);
+    rig_run(&g, 10);
+    g.drop = NULL;
+    rig_run(&g, 1000);
+    assert_string_equal(listed(&g, 2, PROBLEM_PROMOTION_PENDING, false), "");
+    rig_run(&g, 6000);
+    assert_string_equal(listed(&g, 2, PROBLEM_PROMOTION_PENDING, false), "n4");
+    rig_restart(&g, 4);
+    rig_run(&g, 2000);
+    assert_true(rig_member(&g, 1, 4)->role == RAFT_VOTER);
+    assert_string_equal(listed(&g, 2, PROBLEM_PROMOTION_PENDING, false), "");
+    rig_done(&g);
+}
+
 static void give_odd_names(raft_id id, struct node_config *c)
 {
     (void)snprintf(c->name, sizeof c->name, "%s", id == 4 ? "a;reboot" : "twin");
@@ -141,6 +177,7 @@ int main(void)
         cmocka_unit_test(only_a_cluster_at_several_sites_has_one_that_it_cannot_lose),
         cmocka_unit_test(a_voter_that_has_stopped_cleanly_has_the_time_of_a_reboot),
         cmocka_unit_test(each_dead_voter_gets_another_learner_that_has_caught_up),
+        cmocka_unit_test(a_warning_stands_until_the_chosen_learner_votes),
         cmocka_unit_test(the_commands_have_ids_if_the_names_would_not_work),
     };
 

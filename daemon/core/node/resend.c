@@ -1,0 +1,12 @@
+/* Lets each part of the node repeat what it has sent to a peer, after messages may have been lost. */
+#include "core/node/internal.h"
+
+void node_messages_lost(struct node *n, raft_id peer)
+{
+    writes_lost(n, peer);
+    report_lost(n, peer);
+    keepalives_lost(n, peer);
+    change_client_lost(n, peer);
+    snapshot_send_lost(n, peer);
+    core_step(n, &(struct raft_event){.type = RAFT_EV_LINK_DOWN, .peer = peer});
+}
