@@ -89,7 +89,8 @@ def main() -> int:
     options = parser.parse_args()
     say(f"spare_rounds: {options.rounds} rounds, replace_voter_after = {options.after}s")
     cluster = Cluster(3, name="spares", options={"cluster.replace_voter_after": f"{options.after}s"})
-    return int(run_campaign("spare_rounds", cluster, lambda: run_rounds(cluster, options.rounds, options.after + LATE_S),
+    limit_s = options.after + LATE_S
+    return int(run_campaign("spare_rounds", cluster, lambda: run_rounds(cluster, options.rounds, limit_s),
                             f"--rounds {options.rounds} --after {options.after}"))
 
 

@@ -2,6 +2,7 @@
 import pytest
 import spare_rounds
 from harness import CALM, wait_until
+from lock_jobs import holding
 from problems import await_problem
 
 AFTER = "cluster.replace_voter_after"
@@ -19,7 +20,7 @@ def test_each_killed_voter_returns_as_the_spare(make_cluster):
 
 
 @pytest.mark.slow
-def test_a_frozen_voter_is_replaced_and_told_how_to_return(make_cluster):
+def test_a_frozen_voter_is_replaced_and_told_how_to_return(make_cluster, start):
     cluster = make_cluster(3, options={**CALM, AFTER: "1s"}).formed()
     leader, spare = cluster.leader(), cluster.add_node()
     leader.ok("add-server", spare.address, "--learner", timeout="30s")
@@ -32,4 +33,5 @@ def test_a_frozen_voter_is_replaced_and_told_how_to_return(make_cluster):
     voter.resume()
     voter.ok("reload")
     assert "cluster.replace_voter_after" in await_problem(leader, "settings_differ")["summary"]
-    wait_until(lambda: f"raftctl promote n{voter.id}" in leader.run("status", text=True).stdout, 30, "status advises it")
+    wait_until(lambda: f"raftctl promote n{voter.id}" in leader.run("status", text=True).stdout, 30, "status says so")
+    holding(start(voter))  # a learner can hold a lock, so no swap takes a standby from one
