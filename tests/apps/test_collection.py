@@ -384,16 +384,18 @@ def test_the_last_check_counts_only_the_voters_at_work(roles, in_maintenance, fa
 
 
 @pytest.mark.heavy
-def test_a_learner_is_invited_as_one(plan, tmp_path):
+@pytest.mark.parametrize(("is_learner", "answer", "option"), [
+    (True, "", " --learner"), (None, '"learner": true, ', "")], ids=["by the variable", "as the old member"])
+def test_a_learner_is_invited_as_one(plan, tmp_path, is_learner, answer, option):
     (tmp_path / "ca.key").write_text("the key")
     # Ansible fails with EPIPE if a command exits before it has written the input.
-    fake_raftctl(tmp_path, """cat >/dev/null; echo '{"changed": true, "line": "invitation"}'""")
+    fake_raftctl(tmp_path, f"""cat >/dev/null; echo '{{{answer}"changed": true, "line": "invitation"}}'""")
     tasks = [{"import_tasks": f"{ROLE}/tasks/invite.yml", "vars": task_of("join.yml", "Invite this host")["vars"]},
              task_of("join.yml", "Wait until this host has the data, and its vote if it gets one")]
-    done = play(tmp_path, tasks, {"raftd_plan": plan(is_learner=True), "raftd_inviter": {"item": "web1"}})
+    done = play(tmp_path, tasks, {"raftd_plan": plan(is_learner=is_learner), "raftd_inviter": {"item": "web1"}})
     assert done.returncode == 0, done.stdout
     invite, _, wait = (tmp_path / "calls").read_text().splitlines()
-    assert invite.endswith("web1 10.0.0.1:7400 --replace web1 --learner") and "--for caught-up" in wait
+    assert invite.endswith(f"web1 10.0.0.1:7400 --replace web1{option}") and "--for caught-up" in wait
 
 
 @pytest.mark.heavy

@@ -34,7 +34,7 @@ executable('explore-mutants', explore_sources, woven['raft'], 'switch.c', kwargs
 unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
     'node/copies', 'node/drops', 'node/lost', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement', 'node/protocol',
-    'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/slowness',
+    'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/replacing', 'node/slowness',
     'node/snapshots', 'node/space', 'node/spares', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/remains', 'state/summary']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',

@@ -121,6 +121,10 @@ static bool want_add(struct sim *s, struct peer_change *c)
     if (sim_chance(s, 150000)) {
         c->replaces = sim_chance(s, 800000) ? pick(s, RAFT_VOTER) : pick_any(s);
     }
+    if (c->replaces && c->learner) { /* a replacement keeps the role, so ask for one by a learner */
+        c->id = pick(s, RAFT_LEARNER);
+        address_of(s, c, c->id);
+    }
     if (c->replaces && !shrink_is_safe(s, c->replaces)) {
         c->replaces = 0;
     }

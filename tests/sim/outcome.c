@@ -42,7 +42,10 @@ static struct step step_between(const struct sim_members *a, const struct sim_me
 
 static bool explains(const struct sim_change *c, const struct step *step)
 {
-    bool replaces = step->kind == PEER_CHANGE_REMOVE && c->want.replaces == step->id;
+    bool replaces =
+        step->kind == PEER_CHANGE_REMOVE
+            ? c->want.replaces == step->id
+            : step->kind == PEER_CHANGE_PROMOTE && c->want.replaces && c->want.id == step->id;
     enum peer_change_kind kind =
         c->want.kind == PEER_CHANGE_INVITE ? PEER_CHANGE_ADD : c->want.kind;
 
@@ -83,6 +86,12 @@ static bool is_as_wanted(const struct sim_members *m, const struct peer_change *
     enum raft_role role = m->of[want->id - 1].role;
     bool promised = m->of[want->id - 1].auto_promote;
 
+    if (want->replaces) { /* only a learner is replaced by a learner */
+        const bool old_votes =
+            m->of[want->replaces - 1].role == RAFT_VOTER || m->of[want->replaces - 1].auto_promote;
+
+        return role == RAFT_VOTER || (role == RAFT_LEARNER && !promised && !old_votes);
+    }
     switch (want->kind) {
     case PEER_CHANGE_ADD:
     case PEER_CHANGE_INVITE:
@@ -150,7 +159,6 @@ static void check_done(struct sim *s, struct sim_host *h, const struct sim_chang
         check_done_transfer(s, h, c, r);
         return;
     }
-    want.no_wait = want.no_wait && want.replaces == 0;
     bool good = was_as_wanted(s, c, &want);
     if (want.replaces) {
         want = (struct peer_change){.kind = PEER_CHANGE_REMOVE, .id = c->want.replaces};

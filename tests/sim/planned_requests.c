@@ -137,8 +137,11 @@ static const struct raft_membership *shown(const struct site *site)
 static struct member_view member_of(const struct node *n, const struct node_health *health,
                                     const struct raft_member *m)
 {
-    struct member_view view = {
-        .id = m->id, .is_voter = m->role == RAFT_VOTER, .can_write = true, .added_at = m->session};
+    struct member_view view = {.id = m->id,
+                               .is_voter = m->role == RAFT_VOTER,
+                               .is_to_vote = m->auto_promote,
+                               .can_write = true,
+                               .added_at = m->session};
     struct raft_peer_view peer;
 
     view.match = node_member_progress(n, m->id, &peer) ? peer.match : 0;

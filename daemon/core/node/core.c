@@ -1,24 +1,5 @@
 #include "core/node/internal.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
-void core_no_place_text(const struct node *n, raft_id old, char why[PEER_WHY_SIZE])
-{
-    const struct raft_membership *m = raft_membership(n->raft);
-    bool is_full = m->members_count == RAFT_MEMBERS_MAX;
-    char which[16] = "ID"; /* another one, if the old node has none of these places */
-
-    if (is_full ? membership_find(m, old) != NULL : membership_is_voter(m, old)) {
-        (void)snprintf(which, sizeof which, "%" PRIu32, old);
-    }
-    (void)snprintf(why, PEER_WHY_SIZE,
-                   "%d %s are the most a cluster can have, and the new node is added first: run "
-                   "raftctl %s %s, then repeat this command",
-                   is_full ? RAFT_MEMBERS_MAX : RAFT_VOTERS_MAX, is_full ? "members" : "voters",
-                   is_full ? "remove-server" : "demote", which);
-}
-
 /* A learner gets no request for a vote. */
 static bool follows_offer(const struct node *n, const struct raft_msg *m)
 {

@@ -12,7 +12,5 @@ struct node;
 void core_step(struct node *n, const struct raft_event *event);
 /* Does this node lead, with no change of the membership or of the leader under way? */
 bool core_may_change(const struct node *n);
-/* How to make room for the node that is to replace `old`, after -RD_ETOO_LARGE. */
-void core_no_place_text(const struct node *n, raft_id old, char why[PEER_WHY_SIZE]);
 
 #endif

@@ -176,13 +176,30 @@ int fill_member(const struct invocation *inv, struct admin_request *req, struct 
     return fill_id_or_name("MEMBER", inv->args[0], &req->member_id, req, e);
 }
 
+/* A single word may also be the id or the name of a member, which the caller looks up. */
+static int fill_successor(const struct invocation *inv, struct admin_request *req,
+                          struct ctl_error *e)
+{
+    const char *word = inv->args[1];
+
+    if (inv->args_count == 2 && !word[strspn(word, "0123456789")]) {
+        return fill_id("LEARNER", word, &req->member_id, e);
+    }
+    if (inv->args_count > 2 || member_name_mistaken_for(word)) {
+        return fill_newcomer(inv, 1, "NEW", req, e);
+    }
+    /* A name need not be a valid host name. */
+    (void)changes_take_host(word, req->address, &(struct ctl_error){0});
+    return 0;
+}
+
 int fill_replace_server(const struct invocation *inv, struct admin_request *req,
                         struct ctl_error *e)
 {
     int code = fill_id_or_name("OLD", inv->args[0], &req->replaces, req, e);
 
     req->grace_ms = command_grace(inv);
-    code = code ? code : fill_newcomer(inv, 1, "NEW", req, e);
+    code = code ? code : fill_successor(inv, req, e);
     if (code == 0 && req->member_id && req->replaces == req->member_id) {
         code = ctl_fail(e, -RD_EUSAGE,
                         "node %" PRIu32 " cannot replace itself: give the new node another id, or "
@@ -258,6 +275,7 @@ void render_replaced(const struct result *r, struct buf *out)
     put_node(r->answer, "added", "added_name", out);
     buf_put_str(out, " replaces ");
     put_node(r->answer, "removed", "removed_name", out);
+    buf_put_str(out, answer_is(r->answer, "role", "learner") ? " as a learner" : "");
     end_change(r->answer, "", out);
 }
 

@@ -16,13 +16,13 @@ static const struct member_view *member_at(const struct cluster_view *v, const c
     return NULL;
 }
 
-/* The newcomer of replace-server counts as a sound voter. */
+/* A new node that gets a vote counts as a healthy voter. */
 static uint32_t obstacles_of_quorum(const struct take_out *t)
 {
     struct cluster_view v = *t->cluster;
     const struct member_view *newcomer = cluster_view_find(&v, t->machine.newcomer);
 
-    if (t->req.replaces && !(newcomer && newcomer->is_voter) &&
+    if (t->req.replaces && !newcomer && removal_newcomer_votes(&t->machine, &v) &&
         v.count < CLUSTER_VIEW_MEMBERS_MAX) {
         v.members[v.count++] =
             (struct member_view){.id = UINT32_MAX, .is_voter = true, .can_write = true};
@@ -36,7 +36,8 @@ static int check_newcomer(struct take_out *t)
     struct removal *m = &t->machine;
     const struct member_view *owner = member_at(t->cluster, t->req.address);
 
-    if (m->is_identified && owner && !owner->is_silent && take_out_identify(t, owner->id)) {
+    if (m->is_identified && owner && (m->newcomer || !owner->is_silent) &&
+        take_out_identify(t, owner->id)) {
         return t->error.code;
     }
     const struct member_view *namesake = cluster_view_find(t->cluster, m->newcomer);
@@ -53,7 +54,26 @@ static int check_newcomer(struct take_out *t)
                         "%s has the address %s: check the address, or remove that member first",
                         human_node_text(owner->id, owner->name).text, t->req.address);
     }
+    if (owner && owner->is_silent && !owner->is_voter && removal_newcomer_votes(m, t->cluster)) {
+        return ctl_fail(&t->error, -RD_EUNREACHABLE,
+                        "%s does not answer, so it cannot become a voter: see raftctl status",
+                        human_node_text(owner->id, owner->name).text);
+    }
     return 0;
+}
+
+/* Changes the view to the voters that the removal would find. */
+static void assume_promotion(struct take_out *t)
+{
+    struct cluster_view *v = t->cluster;
+
+    for (struct member_view *m = v->members; m < v->members + v->count; m++) {
+        if (m->id == t->machine.newcomer && !m->is_voter &&
+            removal_newcomer_votes(&t->machine, v)) {
+            m->is_voter = true;
+            v->voters++;
+        }
+    }
 }
 
 /* 0, or the code of `error`. */
@@ -86,7 +106,7 @@ static uint32_t obstacle_of_outage(struct take_out *t)
     if (!removal_causes_outage(&t->machine, &t->facts)) {
         return 0;
     }
-    if (!t->req.replaces || (newcomer && newcomer->is_voter)) {
+    if (!t->req.replaces || newcomer) {
         return obstacle_if(true, OBSTACLE_OUTAGE);
     }
     outage_put(t->look, &text);
@@ -106,6 +126,7 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
     const struct member_view *member = cluster_view_find(t->cluster, t->machine.member);
     const bool is_silent = member && member->is_silent;
 
+    assume_promotion(t);
     take_out_warn_of_authority(t);
     take_out_tell(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
     take_out_warn_of_last_copies(t);

@@ -28,12 +28,15 @@ const char take_out_details[] =
 
 const char take_out_replace_details[] =
     "OLD is a name, an id or an address. NEW and HOST are the id and the address of the new "
-    "node, as for add-server. OLD is removed only when the new node is a voter, so the "
-    "cluster never has fewer voters than before. Between these two steps, the locks of OLD "
+    "node, as for add-server. The new node gets the role of OLD, and only then is OLD "
+    "removed. Between these two steps, the locks of OLD "
     "move to other members, as with remove-server. If a service of OLD would have nowhere "
     "to run, the command refuses the removal with the exit status 6. Start that service on "
     "the new member, and repeat the command. The new node may need longer than the "
-    "usual --timeout to catch up. If the command times out, repeat it.";
+    "usual --timeout to catch up. If the command times out, repeat it.\n\n"
+    "In place of a new node, give the name, id or address of a learner that has caught up. It "
+    "becomes a voter in the place of OLD. If OLD does not answer, it loses its vote first, so "
+    "the quorum never grows.";
 
 static struct human_label leaver(const struct take_out *t)
 {
@@ -157,9 +160,16 @@ void take_out_warn_of_sites(struct take_out *t)
     const uint32_t unknown = t->req.replaces ? UINT32_MAX : 0;
     const struct voter_change change = {t->machine.member,
                                         t->machine.newcomer ? t->machine.newcomer : unknown};
+    struct cluster_view v = *t->cluster;
     struct buf text = BUF_INIT;
 
-    site_warning_put(t->cluster, change, &text);
+    if (t->req.replaces && !removal_newcomer_votes(&t->machine, &v)) {
+        return;
+    }
+    for (struct member_view *m = v.members; m < v.members + v.count; m++) {
+        m->is_voter |= m->id == t->req.replaces; /* it may have passed on its vote already */
+    }
+    site_warning_put(&v, change, &text);
     warn_if_any(t, &text);
 }
 
@@ -360,10 +370,11 @@ static void refuse_newcomer(struct take_out *t)
         return;
     }
     (void)ctl_fail(&t->error, -RD_EALREADY_MEMBER,
-                   "the node at %s has the id of a voter, %" PRIu32
+                   "the node at %s has the id of a %s, %" PRIu32
                    " (%s): check the address. If an earlier try has added it, finish with "
                    "raftctl remove-server %" PRIu32,
-                   t->req.address, m->newcomer, found->name ? found->name : "-", m->member);
+                   t->req.address, found->is_voter ? "voter" : "learner", m->newcomer,
+                   found->name ? found->name : "-", m->member);
 }
 
 static void refuse_outage(struct take_out *t)

@@ -38,10 +38,10 @@ const char invite_details[] =
     "The command needs the key of the authority, which is on the host that ran init. status shows "
     "an open invitation, and remove-server withdraws it. If you repeat the command, you get a new "
     "invitation for the same member, also after the host has joined. " TELLS_CHANGE
-    " The field silent says that this member does not answer.\n\n"
+    " The field silent says that this member does not answer, and learner that it gets no vote.\n\n"
     "--replace waits until the member OLD has been silent for 10s, or for 5m if it is in "
     "maintenance, and removes it. To invite a host again that has lost its data, give its own name "
-    "as OLD. If OLD is a learner, "
+    "as OLD. The new host gets the role of OLD, unless you "
     "add --learner. With --renew, NAME is the "
     "name or id of a member, and the invitation has a new certificate for it. A renewal needs no "
     "leader, and no restart. --trust and --trust-only name a member in the same way, and are the "

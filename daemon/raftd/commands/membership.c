@@ -5,6 +5,7 @@
 
 #include "base/err.h"
 #include "base/human.h"
+#include "core/raft/membership.h"
 #include "raftd/commands/commands.h"
 #include "raftd/commands/requests.h"
 
@@ -77,7 +78,10 @@ static void warn_of_successor(const struct server *s, const struct slot_change *
 static void put_result(struct server *s, const struct slot_change *c,
                        const struct peer_change_reply *done)
 {
+    const struct raft_member *member =
+        membership_find(raft_membership(node_raft(s->node)), c->asked.id);
     struct report_words words = {.name = node_member_name(s->node, c->asked.id),
+                                 .role = member ? report_role_text(member->role) : NULL,
                                  .old_name = c->leaving};
     struct buf warning = BUF_INIT;
 
@@ -141,15 +145,16 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
 {
     uint64_t token = open_change(s, answer_change, call);
     struct slot_change *c = &commands_slot_find(s, token)->change;
+    const raft_id replaces = change->keeps_old ? 0 : change->replaces;
 
     *c = (struct slot_change){
-        .asked = {.kind = change->kind, .id = change->id, .replaces = change->replaces},
+        .asked = {.kind = change->kind, .id = change->id, .replaces = replaces},
         .leader = s->known_leader,
         .host = show_application_host(s),
         .links = missing_links(s)};
     memcpy(c->asked.address, change->address, sizeof c->asked.address);
     (void)snprintf(c->leaving, sizeof c->leaving, "%s",
-                   node_member_name(s->node, change->replaces ? change->replaces : change->id));
+                   node_member_name(s->node, replaces ? replaces : change->id));
     commands_order_begin(s, commands_slot_find(s, token), r, change->id);
     if (change->kind == PEER_CHANGE_TRANSFER) {
         warn_of_target(s, call, c);
@@ -206,7 +211,8 @@ static void run_change(void *server, struct admin_call *call, struct admin_reque
 const struct admin_command commands_membership_table[] = {
     {"bootstrap", ADMIN_CHANGE, ADMIN_ONCE, NULL, run_bootstrap, NULL},
     CHANGE("add-server", request_check_add, PEER_CHANGE_ADD,
-           REQUEST_MEMBER | REQUEST_ADDRESS | REQUEST_LEARNER | REQUEST_NO_WAIT),
+           REQUEST_MEMBER | REQUEST_ADDRESS | REQUEST_LEARNER | REQUEST_NO_WAIT |
+               REQUEST_KEEPS_OLD),
     CHANGE("invite", request_check_add, PEER_CHANGE_INVITE,
            REQUEST_MEMBER | REQUEST_ADDRESS | REQUEST_LEARNER),
     CHANGE("promote", request_check_member, PEER_CHANGE_PROMOTE, REQUEST_MEMBER | REQUEST_FORCE),

@@ -82,10 +82,11 @@ void request_change(const struct admin_request *r, enum peer_change_kind kind, u
     *out = (struct peer_change){
         .kind = kind,
         .id = uses & REQUEST_MEMBER ? r->member_id : 0,
-        .replaces = uses & REQUEST_REPLACES ? r->replaces : 0,
+        .replaces = uses & (REQUEST_REPLACES | REQUEST_KEEPS_OLD) ? r->replaces : 0,
         .term = uses & REQUEST_TERM && r->fence_set ? min_u64(r->fence, INT64_MAX) : 0,
         .grace_ms = r->grace_ms,
         .drained_at = r->if_revision_set ? r->if_revision : 0,
+        .keeps_old = uses & REQUEST_KEEPS_OLD,
         .learner = uses & REQUEST_LEARNER && r->learner,
         .no_wait = uses & REQUEST_NO_WAIT && r->no_wait,
         .force = uses & REQUEST_FORCE && r->force,

@@ -22,7 +22,8 @@ enum {
     REQUEST_LEARNER = 8,
     REQUEST_NO_WAIT = 16,
     REQUEST_FORCE = 32,
-    REQUEST_TERM = 64, /* its fence names the leadership that is to end */
+    REQUEST_TERM = 64,       /* its fence names the leadership that is to end */
+    REQUEST_KEEPS_OLD = 128, /* `replaces` is optional, and only decides the role */
 };
 /* `id` may still be 0, and so may `replaces`: the request has the name of that member. */
 void request_change(const struct admin_request *r, enum peer_change_kind kind, unsigned uses,

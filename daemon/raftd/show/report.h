@@ -197,6 +197,7 @@ struct report_asked { /* the parts of a requested change that its result repeats
 struct report_words {     /* of the result of a change. NULL or "": there is none */
     const char *name;     /* of the member that is changed, or of the new leader */
     const char *old_name; /* of the member that is replaced, or of the previous leader */
+    const char *role;     /* of the member that replaces it */
     const char *warning;
 };
 

@@ -241,6 +241,19 @@ def test_a_change_that_brings_such_a_site_about_warns(make_cluster):
     assert [w for w in replaced["warnings"] if w.startswith(east.format(3))]
 
 
+def test_only_a_learner_that_gets_a_vote_changes_the_sites(make_cluster):
+    cluster = at_sites(make_cluster(3, options=CALM), "east", "west", "north")
+    node = cluster[1]
+    node.ok("transfer", 1, timeout="30s")
+    node.ok("add-server", newcomer_at(cluster, "west").address, "--learner", timeout="30s")
+    assert "site" not in warnings(node, "replace-server", 4, newcomer_at(cluster, "east").address)
+    await_sites(node, "east", "west", "north", "east")
+    cluster[3].kill()
+    wait_until(lambda: silent_ms(node, cluster[3]), 20, "n3 is missed")
+    for options in (["--dry-run"], []):
+        assert "site east has 2 of the 3 voters" in warnings(node, "replace-server", 3, 5, *options)
+
+
 # ---- A voter that drops out ----
 
 def silent_ms(leader, node):

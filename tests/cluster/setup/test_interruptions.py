@@ -248,6 +248,39 @@ def test_replace_server_of_a_holder(two):
     assert sweep(two, story) == ([("new", "voter"), *OTHERS], True)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("is_dead", [False, True])
+def test_replace_server_by_a_learner(two, is_dead):
+    two[1].ok("raise-level", 2, timeout="30s")
+    new = member(two, "--learner")
+
+    def story():
+        old = member(two)
+        if is_dead:
+            discard(old)
+        yield on(two[1], "replace-server", old.id, new.id)
+        result = roles(two[1], old=old, new=new)
+        discard(old)
+        two[1].ok("demote", new.id, timeout="30s")
+        yield result
+
+    assert sweep(two, story) == [("new", "voter"), *OTHERS]
+
+
+@pytest.mark.slow
+def test_replace_server_of_a_learner(two):
+    last = [member(two, "--learner")]
+
+    def story():
+        old, new = last.pop(), newcomer(two)
+        last.append(new)
+        yield on(two[1], "replace-server", old.id, new.address)
+        discard(old)
+        yield roles(two[1], old=old, new=new), row_of(two[1], new)["auto_promote"]
+
+    assert sweep(two, story) == ([("new", "learner"), *OTHERS], False)
+
+
 def starts(first, node):
     node.start()
     wait_until(lambda: row_of(first, node)["role"] == "voter", 30, "it votes")
@@ -300,3 +333,19 @@ def test_invite_in_place_of_a_member(make_cluster, spell):
         yield roles(first, node=node)
 
     assert sweep(first.cluster, story) == [("node", "invited"), *OTHERS]
+
+
+@pytest.mark.slow
+def test_invite_in_place_of_a_learner(make_cluster):
+    """A repeat may find that the learner is removed, and that nothing is invited yet."""
+    first = found(make_cluster(0))
+    node = apart(host(first.cluster))
+
+    def story():
+        works(first, "invite", "old", node.address, "--learner")
+        yield lambda prefix: run(first, "invite", node.name, node.address, "--replace", "old", prefix=prefix)
+        result = row_of(first, node)["auto_promote"], first.ok("list")["kvs"]
+        first.ok("remove-server", node.name, timeout="30s")
+        yield result
+
+    assert sweep(first.cluster, story) == (False, [])

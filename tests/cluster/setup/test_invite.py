@@ -6,7 +6,7 @@ import ssl
 import subprocess
 
 import pytest
-from admin_socket import AdminSocket
+from admin_socket import AdminSocket, relayed
 from harness import RAFTCTL, SLOWDOWN, wait_until
 from maintenance import Command, maintain
 from new_hosts import found
@@ -215,7 +215,8 @@ def test_replace_server_says_how_to_make_room(make_cluster):
     old, new = cluster.others(leader)[0], cluster.add_node()
     replace = ("replace-server", old.id, new.id, new.address)
     answer = leader.ctl(*replace, timeout="30s")
-    assert answer.error == "too_large" and f"run raftctl demote {old.id}, then repeat" in answer.message, answer
+    advice = f"run raftctl remove-server {old.id}, and then raftctl add-server {new.id} {new.address}"
+    assert answer.error == "too_large" and answer.message.endswith(advice), answer
     leader.ok("demote", old.id)
     with AdminSocket(leader.sock) as connection:
         for number in range(100, 122):
@@ -224,9 +225,9 @@ def test_replace_server_says_how_to_make_room(make_cluster):
             while "role" not in (reply := connection.reply())[2]:
                 assert reply[0] == 0, reply
     assert "remove one of them first" in leader.ctl("add-server", new.id, new.address, timeout="30s").message
-    assert f"run raftctl remove-server {old.id}, then repeat" in leader.ctl(*replace, timeout="30s").message
+    assert leader.ctl(*replace, timeout="30s").message.endswith(f"{advice} --learner")
     leader.ok("remove-server", old.id)
-    leader.ok(*replace, timeout="30s")
+    leader.ok("add-server", new.id, new.address, "--learner", timeout="30s")
 
 
 @pytest.mark.slow
@@ -353,6 +354,22 @@ def test_the_json_of_a_renewal_says_whether_a_file_has_changed(first):
     for option, changes in (("--renew", [True, False]), ("--trust", [False]), ("--trust-only", [False])):
         line = works(first, "invite", first.name, option).stdout.encode()
         assert [json.loads(works(first, "join", "--json", stdin=line).stdout)["changed"] for _ in changes] == changes
+
+
+@pytest.mark.parametrize("is_repeated", [True, False])
+def test_the_role_of_a_removed_learner_is_kept_for_the_repeat(first, is_repeated):
+    """The first run loses its connection between the removal and the invitation."""
+    node = host(first.cluster)
+    replace = ("invite", node.name, node.address, "--replace", "old", "--json")
+    works(first, "invite", "old", node.address, "--learner")
+    with relayed(first.sock, lambda data: b"\x06invite" in data) as path:
+        assert run(first, "-s", path, *replace, timeout="2s").returncode
+    assert list(members(first)) == [first.name]
+    if not is_repeated:  # what it has left must not affect the replacement of a voter
+        works(first, "invite", "old", node.address)
+    assert json.loads(works(first, *replace).stdout)["learner"] == is_repeated
+    assert members(first)[node.name]["auto_promote"] != is_repeated
+    assert first.ok("list")["kvs"] == []
 
 
 def await_silence(observer, node):

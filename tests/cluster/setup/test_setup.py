@@ -321,8 +321,10 @@ def test_files_that_differ_from_the_line_are_replaced_before_the_first_start(fir
 def test_a_dead_learner_is_not_replaced_by_a_voter(first):
     node = grow(first, "--learner")
     node.kill()
-    unchanged(first, "invite", node.name, node.address, "--replace", node.name, says="is a learner.*--learner")
-    invite(first, node, "--replace", node.name, "--learner")
+    for _ in range(2):
+        assert json.loads(invite(first, node, "--replace", node.name, "--force", "--json"))["learner"]
+    assert [m["auto_promote"] for m in first.status()["members"] if m["invited"]] == [False]
+    assert first.ok("list")["kvs"] == []
 
 
 def test_a_damaged_key_of_an_earlier_node_is_replaced(first):

@@ -367,7 +367,8 @@ static void test_membership_changes(void **state)
     report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
                   &(struct peer_change_reply){.index = 15}, &names);
     expect(&out,
-           "{\"added\":5,\"removed\":3,\"index\":15,\"added_name\":\"b\",\"removed_name\":\"a\"}");
+           "{\"added\":5,\"removed\":3,\"index\":15,\"added_name\":\"b\",\"removed_name\":\"a\","
+           "\"role\":null}");
 }
 
 static void test_hand_over(void **state)

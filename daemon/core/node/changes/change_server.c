@@ -89,8 +89,9 @@ static bool blames_link(struct node *n, raft_id id, int code, char why[PEER_WHY_
                      contact_is_one_way(n, id, why);
 }
 
-static bool refused_by_core(struct node *n, struct node_task *t)
+static bool refused_by_core(struct node *n, struct node_task *t, const struct raft_change *c)
 {
+    const bool promotes = c->kind == RAFT_CHANGE_PROMOTE || c->successor;
     char why[PEER_WHY_SIZE];
     int code = n->fx.request_code;
 
@@ -99,8 +100,8 @@ static bool refused_by_core(struct node *n, struct node_task *t)
         return view_of(n).phase != TRANSFER_STOP || task_tell_handing_over(n, t);
     }
     if (code == -RD_ETOO_LARGE && t->change.replaces) {
-        core_no_place_text(n, t->change.replaces, why);
-    } else if (t->change.kind != PEER_CHANGE_PROMOTE || !blames_link(n, t->change.id, code, why)) {
+        replacement_explain_limit(n, &t->change, why);
+    } else if (!promotes || !blames_link(n, t->change.id, code, why)) {
         names_reason_text(n, &n->fx.refusal, why, sizeof why);
     }
     return task_refuse(n, t, code, "%s", why);
@@ -169,7 +170,7 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
         return true;
     }
     if (n->fx.request_code) {
-        return refused_by_core(n, t);
+        return refused_by_core(n, t, c);
     }
     t->state = NODE_TASK_BEGUN;
     return task_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
@@ -359,6 +360,18 @@ static const char *other_role(const struct peer_change *want, const struct raft_
                : NULL;
 }
 
+static bool take_over_vote(struct node *n, struct node_task *t)
+{
+    struct raft_change c;
+
+    if (!replacement_pass_vote(n, &t->change, &c)) {
+        task_retry_soon(n, t);
+        return true;
+    }
+    c.trial = t->trial;
+    return propose(n, t, &c);
+}
+
 static bool add_member(struct node *n, struct node_task *t, const struct raft_member *member)
 {
     const char *other = other_role(&t->change, member);
@@ -373,6 +386,10 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
                            " is a member already, at %s: use another id, or set-address "
                            "if it has moved",
                            member->id, member->address);
+    }
+    /* If the task has begun, another operator has demoted the new member since. */
+    if (other && t->change.replaces && t->state != NODE_TASK_BEGUN) {
+        return take_over_vote(n, t);
     }
     if (other) {
         return task_refuse(n, t, -RD_EALREADY_MEMBER, "%s %s", node_short_label(n, member->id).text,
@@ -420,18 +437,19 @@ static bool turn_add(struct node *n, struct node_task *t)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_member *member = membership_find(m, t->change.id);
-    raft_id replaces = t->change.replaces;
     char why[PEER_WHY_SIZE];
 
-    if (replaces && !membership_find(m, replaces) && !membership_tombstone(m, replaces, NULL)) {
-        return task_refuse(n, t, -RD_ENOT_FOUND,
-                           "node %" PRIu32 ", which is to be replaced, is no member", replaces);
-    }
     /* another operator removed it: do not add it again */
     if (!member && t->state == NODE_TASK_BEGUN) {
         return may_be_undone(n) ||
                task_refuse(n, t, -RD_ECONFLICT, "node %" PRIu32 " was added, and removed meanwhile",
                            t->change.id);
+    }
+    if (t->change.replaces) {
+        if (replacement_check(n, &t->change, why)) {
+            return may_be_undone(n) || task_refuse(n, t, -RD_ENOT_FOUND, "%s", why);
+        }
+        t->change.learner = replacement_is_learner(n, &t->change);
     }
     int code = names_check_change(n, &t->change, why);
     if (code == -RD_ENOT_READY) {

@@ -33,7 +33,7 @@ enum removal_act {
     REMOVAL_LOOK,        /* at the cluster */
     REMOVAL_CATCH_UP,    /* a linearizable read, and a look */
     REMOVAL_LIST,        /* the locks */
-    REMOVAL_ADD,         /* the newcomer, and wait until it votes */
+    REMOVAL_ADD,         /* the newcomer, and wait until it has the role of the member */
     REMOVAL_SURVEY,      /* check whether each lock could move */
     REMOVAL_PROBE,       /* write the lease or the mark of the drain, and look */
     REMOVAL_MOVE,        /* look, drain the member, and ask its holders to step down */
@@ -66,8 +66,7 @@ enum removal_notice { /* what the user is told before an act, in this order */
 
 enum removal_outcome {
     REMOVAL_SUCCEEDED,
-    REMOVAL_UNHEARD,  /* the next attempt may succeed */
-    REMOVAL_NO_PLACE, /* for one more voter */
+    REMOVAL_UNHEARD, /* the next attempt may succeed */
     REMOVAL_REFUSED,
     REMOVAL_LAPSED, /* the drain has ended, so the member may have taken locks again */
 };
@@ -94,7 +93,7 @@ struct removal {               /* set those before the blank line, and zero the 
     enum planned_step step;    /* PLANNED_REMOVE or PLANNED_DEMOTE */
     uint32_t member, newcomer; /* 0: it has none */
     bool force, stops_services;
-    bool is_identified; /* the user has given only the address of the newcomer */
+    bool is_identified; /* the user has named the newcomer with a single word */
     bool was_begun;     /* an earlier run has stored that it replaces the member by this newcomer */
     bool is_replaced;   /* by a node that the caller adds afterwards */
     uint64_t timeout_ms, stop_ms, notice_ms; /* for a request, a holder, and a new contestant */
@@ -115,6 +114,8 @@ enum removal_act removal_next(struct removal *m, const struct removal_facts *f);
 
 /* Would the command refuse the newcomer, because its address looks like a mistake? */
 bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_view *v);
+/* Returns true if a replacement ends with the newcomer as a voter, and not as a learner. */
+bool removal_newcomer_votes(const struct removal *m, const struct cluster_view *v);
 /* Returns true if the command has to refuse because a running service would stop. */
 bool removal_causes_outage(const struct removal *m, const struct removal_facts *f);
 /* Can raftd ask the holders of the member to step down? */

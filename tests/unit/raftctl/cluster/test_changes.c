@@ -81,7 +81,7 @@ static const char *const mistakes[][2] = {
     {"replace-server 3 3 a:1", "raftctl: replace-server: node 3 cannot replace itself: give "
                                "the new node another id, or reset node 3 (remove-server, "
                                "reset --force, add-server)\n"},
-    {"replace-server 3 5", "raftctl: replace-server: '5'" NO_ADDRESS},
+    {"replace-server 3 0", "raftctl: replace-server: LEARNER: '0'" NO_ID},
     {"replace-server 3 5 [0::0]:1", "raftctl: replace-server: '[0::0]:1'" TO_LISTEN},
 };
 

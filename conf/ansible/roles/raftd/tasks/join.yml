@@ -6,7 +6,7 @@
   until: raftd_reset.rc == 0
   changed_when: true
 
-# A dead member with this host's name is removed, which may take 5 minutes.
+# A dead member with this host's name is removed, which may take 5 minutes. The host gets the role of that member.
 - name: Invite this host
   ansible.builtin.import_tasks: invite.yml
   vars:
@@ -22,7 +22,9 @@
   changed_when: false
 
 - name: Wait until this host has the data, and its vote if it gets one
-  ansible.builtin.command: raftctl wait --for {{ 'caught-up' if raftd_plan.is_learner else 'voter' }} --timeout 10m
+  ansible.builtin.command: >-
+    raftctl wait --timeout 10m
+    --for {{ 'caught-up' if (raftd_invite.stdout | from_json).learner | default(raftd_plan.is_learner) else 'voter' }}
   changed_when: false
 
 - name: Look at the member

@@ -29,7 +29,7 @@ static struct removal machine;
 static uint64_t voters, now;
 
 /* dead=N is known to be dead. lags=N looks able, but lacks the last entry. cut=N cannot reach
- * node 2. */
+ * node 2. learner=N and spare=N stay learners, and joins=N is to vote. */
 static struct cluster_view view_in(const char *line)
 {
     struct cluster_view v = {.leader = 1,
@@ -39,10 +39,13 @@ static struct cluster_view view_in(const char *line)
 
     for (uint32_t id = 1; id <= v.count; id++) {
         const bool is_dead = id == number(line, "dead=", 0);
+        const bool joins = id == number(line, "joins=", 0);
 
         v.members[id - 1] =
             (struct member_view){.id = id,
-                                 .is_voter = id != number(line, "learner=", 0),
+                                 .is_voter = id != number(line, "learner=", 0) &&
+                                             id != number(line, "spare=", 0) && !joins,
+                                 .is_to_vote = joins,
                                  .is_silent = is_dead,
                                  .can_write = !is_dead,
                                  .match = id == number(line, "lags=", 0) ? 9 : 10,
@@ -56,11 +59,10 @@ static struct cluster_view view_in(const char *line)
 static struct removal_facts facts_in(const char *line)
 {
     return (struct removal_facts){.now = now = number(line, "at=", now),
-                                  .outcome = has(line, "unheard")    ? REMOVAL_UNHEARD
-                                             : has(line, "no-place") ? REMOVAL_NO_PLACE
-                                             : has(line, "refused")  ? REMOVAL_REFUSED
-                                             : has(line, "lapsed")   ? REMOVAL_LAPSED
-                                                                     : REMOVAL_SUCCEEDED,
+                                  .outcome = has(line, "unheard")   ? REMOVAL_UNHEARD
+                                             : has(line, "refused") ? REMOVAL_REFUSED
+                                             : has(line, "lapsed")  ? REMOVAL_LAPSED
+                                                                    : REMOVAL_SUCCEEDED,
                                   .has_leases = !has(line, "level-1"),
                                   .awaits_units = has(line, "standby-of-units"),
                                   .takes_part = has(line, "holds") || has(line, "units") ||
@@ -115,6 +117,8 @@ static void run_line(const char *line, const char *text, struct buf *right)
     }
     buf_printf(right, " %s%s", act_names[act], machine.waits ? " later" : "");
     buf_put_str(right, act == REMOVAL_ORDER && removal_needs_drain(&machine) ? " if drained" : "");
+    buf_put_str(right,
+                act == REMOVAL_ADD && !removal_newcomer_votes(&machine, &view) ? " a learner" : "");
 }
 
 int main(int argc, char **argv)
