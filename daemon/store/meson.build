@@ -4,7 +4,7 @@ if is_variable('raft')
 endif
 store_sources = files(
   'blocks.c', 'dir.c', 'dirty_pages.c', 'env.c', 'fault.c', 'files.c', 'finding.c', 'journal.c', 'lock_table.c', 'long_work.c', 'mapped.c', 'memo.c', 'node_id.c', 'offline.c', 'offline_make.c',
-  'pages.c', 'saved_history.c', 'preload.c', 'presence.c', 'record.c', 'reserve.c', 'ring.c', 'rlog.c', 'commit.c', 'row.c', 'rows.c', 'scrub.c', 'shape.c', 'snapshot.c', 'stats.c',
+  'pages.c', 'saved_history.c', 'preload.c', 'presence.c', 'record.c', 'reserve.c', 'ring.c', 'rlog.c', 'commit.c', 'row.c', 'rows.c', 'scrub.c', 'shape.c', 'snapshot.c', 'staging.c', 'stats.c',
   'store.c', 'tail.c', 'unfinished.c', 'worker.c', 'writer.c')
 store_lib = static_library('store', store_sources,
   include_directories: inc, dependencies: store_deps, c_args: warnings)

@@ -18,6 +18,7 @@
 #include "store/fault.h"
 #include "store/long_work.h"
 #include "store/preload.h"
+#include "store/record.h"
 
 #define NO_PAGE UINT64_MAX
 #define FLAG_BRANCH 0x01U
@@ -406,7 +407,12 @@ static const char *take_database(struct walk *w, const struct node *n)
     if (w->found_count == DATABASES_MAX) {
         return "there are more databases than raftd uses";
     }
-    w->found[w->found_count++] = database_at(n->value);
+    const bool is_staged = n->key_size == strlen(STORE_NAME_STAGED) &&
+                           memcmp(n->key, STORE_NAME_STAGED, n->key_size) == 0;
+
+    if (!w->part || !is_staged) { /* a part follows one database, and staged rows have no digest */
+        w->found[w->found_count++] = database_at(n->value);
+    }
     return take_value(w, n, n->value);
 }
 

@@ -35,6 +35,8 @@
 #define STORE_NAME_SUMMARY "summary"
 #define STORE_NAME_LOG "log"   /* the database of entries, in log/ */
 #define STORE_NAME_ROWS "rows" /* the database of the state's rows, in state/ */
+/* The database of staging.h. An empty one does not disturb the scrub of 0.9.0, because its name sorts first. */
+#define STORE_NAME_STAGED "incoming"
 
 enum {
     /* The formats that this raftd reads. A directory begins with the first. state/ gets format 2 with

@@ -10,6 +10,7 @@
 #include "store/mapped.h"
 #include "store/record.h"
 #include "store/row.h"
+#include "store/staging.h"
 
 /* ---- State thread ---- */
 
@@ -24,11 +25,13 @@ static struct cursor key_of(const void *rows, uint32_t number)
 static int put_rows(const struct store_rows *r, MDB_txn *txn,
                     const struct store_checkpoint *checkpoint)
 {
+    const MDB_dbi dbi = checkpoint->is_staged ? r->staged : r->dbi;
+    const struct store_tally *tally = checkpoint->is_staged ? NULL : r->tally;
     bool *is_latest = latest_find(checkpoint->rows, checkpoint->rows_count, key_of);
-    int rc = 0;
+    int rc = checkpoint->anew ? store_staging_empty(r->env, txn, dbi, dbi) : 0;
 
     for (uint32_t i = 0; rc == 0 && i < checkpoint->rows_count; i++) {
-        rc = is_latest[i] ? store_row_write(txn, r->dbi, &checkpoint->rows[i], r->tally) : 0;
+        rc = is_latest[i] ? store_row_write(txn, dbi, &checkpoint->rows[i], tally) : 0;
     }
     mem_free(is_latest);
     return rc;
@@ -77,11 +80,15 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
     if (rc != 0) {
         return rc;
     }
-    if (checkpoint->anew) {
-        rc = mdb_drop(txn, r->dbi, 0);
+    if (checkpoint->takes_staged) {
+        rc = store_staging_swap(r->env, txn);
+        rc = rc ? rc : store_staging_empty(r->env, txn, r->staged, r->dbi);
     }
     if (rc == 0) {
         rc = put_rows(r, txn, checkpoint);
+    }
+    if (checkpoint->is_staged) {
+        return store_env_end(&txn, rc);
     }
     if (rc == 0 && checkpoint->format > STORE_FORMAT_MIN) {
         rc = raise_format(r->env, txn, checkpoint->format);
@@ -96,13 +103,24 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
     return store_env_end(&txn, rc);
 }
 
-/* The same, between two steps of a scrub. */
+static int open_staged(struct store_rows *r, unsigned flags)
+{
+    MDB_dbi dbi;
+    const int rc = store_env_open_database(r->env->mdb, STORE_NAME_STAGED, flags, &dbi);
+
+    r->staged = rc ? 0 : dbi;
+    return rc;
+}
+
+/* Writes a checkpoint between two steps of a scrub. */
 static int write_in_turn(struct store_rows *r, const struct store_checkpoint *checkpoint)
 {
     (void)pthread_mutex_lock(&r->turns);
-    const int rc = write_checkpoint(r, checkpoint);
+    int rc = checkpoint->is_staged && !r->staged ? open_staged(r, MDB_CREATE) : 0;
 
-    if (r->tally && (rc || checkpoint->anew)) {
+    rc = rc ? rc : write_checkpoint(r, checkpoint);
+    if (r->tally && !checkpoint->is_staged &&
+        (rc || checkpoint->anew || checkpoint->takes_staged)) {
         r->tally->is_void = true;
     }
     (void)pthread_mutex_unlock(&r->turns);
@@ -117,12 +135,20 @@ static struct store_need need_of_checkpoint(const struct store_rows *r,
     const uint32_t page = r->env->page;
     uint64_t pages = (uint64_t)checkpoint->rows_count * page;
     uint64_t bytes = atomic_load(&r->bytes);
-    uint64_t copied = min_u64(pages, bytes);
+    const bool is_snapshot = checkpoint->anew || checkpoint->is_staged || checkpoint->takes_staged;
+    const uint64_t copied = is_snapshot ? 0 : min_u64(pages, bytes);
+    const uint64_t freed = !is_snapshot ? copied
+                           : checkpoint->is_staged
+                               ? store_env_used(r->env, r->staged ? r->staged : r->dbi)
+                               : bytes;
     /* The list of free pages has eight bytes for each page. */
     struct store_need need = {.bytes =
-                                  (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + copied / page * 8,
-                              .pages_bytes = checkpoint->anew ? 0 : copied};
+                                  (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + freed / page * 8,
+                              .pages_bytes = copied};
 
+    if (checkpoint->is_staged && checkpoint->rows_count > 0) {
+        need.bytes *= 3; /* leaves the space to delete the staged rows, and for one more commit */
+    }
     store_reserve_record(checkpoint->summary.left, page, &need);
     for (uint32_t i = 0; i < checkpoint->rows_count; i++) {
         const struct store_row *row = &checkpoint->rows[i];
@@ -138,20 +164,25 @@ static struct store_need need_of_checkpoint(const struct store_rows *r,
 static int run(void *arg, const void *job)
 {
     struct store_rows *r = arg;
-    const struct store_need need = need_of_checkpoint(r, job);
+    const struct store_checkpoint *checkpoint = job;
+    const struct store_need need = need_of_checkpoint(r, checkpoint);
     bool news = false;
 
     if (!store_reserve_covers(&r->reserve, &need, &news)) {
         return -RD_EDISK_FULL; /* keep_space() runs next and reports it */
     }
-    int rc = write_in_turn(r, job);
+    int rc = write_in_turn(r, checkpoint);
     atomic_store(&r->bytes, store_env_used(r->env, r->dbi));
     const char *what = rc == MDB_MAP_FULL
                            ? "the state does not fit into map_size; it stays in the log only"
                            : "the state cannot be written, raftd ends";
     const int code = store_fault_of_commit(what, r->env->path, rc);
 
-    store_dirty_pages_free(r->env, need.bytes + need.pages_bytes);
+    r->pool_bytes = max_u64(r->pool_bytes, need.bytes + need.pages_bytes);
+    if (!checkpoint->is_staged || checkpoint->rows_count == 0) { /* else the next part needs them */
+        store_dirty_pages_free(r->env, r->pool_bytes);
+        r->pool_bytes = 0;
+    }
     return code;
 }
 
@@ -182,6 +213,21 @@ int store_rows_init(struct store_rows *r, const struct store_env *env)
         log_error("store", "the state thread cannot be prepared", LOG_ERR(code));
     }
     return code;
+}
+
+void store_rows_drop_staged(struct store_rows *r)
+{
+    const struct store_checkpoint none = {.is_staged = true, .anew = true};
+    MDB_txn *txn;
+
+    if (open_staged(r, 0) != 0 || mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &txn) != 0) {
+        return;
+    }
+    const uint64_t bytes = store_env_bytes(txn, r->staged);
+    mdb_txn_abort(txn);
+    if (bytes > 0 && run(r, &none) == 0) {
+        log_notice("store", "deleted the rows of an incomplete snapshot", LOG_U64("bytes", bytes));
+    }
 }
 
 int store_rows_look(struct store_rows *r, const struct store_env *env)

@@ -19,11 +19,13 @@
 struct store_rows {
     const struct store_env *env; /* state/ */
     MDB_dbi dbi;
+    MDB_dbi staged; /* staging.h; 0: there is no such database yet */
     struct store_worker worker;
     struct store_reserve reserve;
     struct store_reserve *log_reserve;  /* has the free space that the node shows; may be NULL */
     struct store_checkpoint checkpoint; /* being written */
     _Atomic uint64_t bytes;             /* store_env_used(), as of the last result or later */
+    uint64_t pool_bytes;                /* for the next store_dirty_pages_free() */
     pthread_mutex_t turns;              /* held for a checkpoint, or for a step of a scrub */
     struct store_tally *tally;          /* of the scrub under way, or NULL; guarded by `turns` */
 };
@@ -31,6 +33,10 @@ struct store_rows {
 /* 0; -RD_ECORRUPT, -RD_EDISK, -RD_EDISK_FULL after one log line; -errno. Creates the database if
  * it is missing. */
 int store_rows_init(struct store_rows *r, const struct store_env *env);
+
+/* Deletes the staged rows that an earlier process has left. Call it before the worker starts. If there is
+ * no space for that, they stay until the next snapshot or start. */
+void store_rows_drop_staged(struct store_rows *r);
 
 /* Read-only. 0; 1: there is no such database, because nothing was ever checkpointed; or a code. */
 int store_rows_look(struct store_rows *r, const struct store_env *env);

@@ -185,6 +185,7 @@ int store_start(struct store *s)
     if (code != 0) {
         return code;
     }
+    store_rows_drop_staged(&s->rows);
     store_presence_init(&s->presence, &s->files, s->committer.journal.fd);
     s->committer.presence = s->presence;
     code = store_committer_start(&s->committer);
@@ -248,7 +249,7 @@ void store_state_summary(struct store *s, struct buf *out)
 
 void store_state_submit(struct store *s, const struct store_checkpoint *checkpoint)
 {
-    rd_assert(checkpoint->mark.at.index != 0);
+    rd_assert(checkpoint->is_staged || checkpoint->mark.at.index != 0);
     store_worker_check_free(&s->rows.worker);
     s->rows.checkpoint = *checkpoint;
     store_worker_submit(&s->rows.worker, &s->rows.checkpoint);

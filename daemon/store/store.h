@@ -157,6 +157,10 @@ static inline uint32_t store_format_for(unsigned level) /* format 3 belongs to l
 struct store_checkpoint {
     uint32_t format; /* that the rows need: store_format_for() the level of their state */
     bool anew;       /* these are all rows: delete the old ones */
+    /* The rows are a part of a snapshot. They and `anew` change only the staged rows, which a restart
+     * deletes, and the other fields are not used. */
+    bool is_staged;
+    bool takes_staged; /* first, the staged rows replace the old ones */
     const struct store_row *rows;
     uint32_t rows_count;
     struct store_mark mark; /* the log has to have every entry up to it durably */

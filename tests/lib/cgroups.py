@@ -89,14 +89,25 @@ class Group:
         self.remove()
 
 
+def cpu_quota(percent: int, weight: int) -> contextlib.AbstractContextManager[list[str]]:
+    """A limited() group with this CPUQuota= and CPUWeight=, and a period of 10 ms."""
+    return limited("cpu", {"cpu.max": f"{100 * percent} 10000", "cpu.weight": weight},
+                   {"cpu.cfs_period_us": 10000, "cpu.cfs_quota_us": 100 * percent, "cpu.shares": 1024 * weight // 100})
+
+
+def memory_limit(size: int) -> contextlib.AbstractContextManager[list[str]]:
+    """A limited() group with this many bytes of memory, which include its cached files, and without swapping."""
+    return limited("memory", {"memory.max": size, "memory.swap.max": 0},
+                   {"memory.limit_in_bytes": size, "memory.swappiness": 0})
+
+
 @contextlib.contextmanager
-def cpu_quota(percent: int, weight: int) -> Iterator[list[str]]:
-    """The words before a command that run it in a new group with this CPUQuota= and CPUWeight=, and a period of 10 ms.
+def limited(controller: str, version_2: dict[str, object], version_1: dict[str, object]) -> Iterator[list[str]]:
+    """The words before a command that run it in a new group below that of this process, whose files have these values.
     OSError: none can be made. With cgroup2, only the root group has processes and passes the controller on."""
-    old = re.search(r":cpu(?:,cpuacct)?:/(.*)", pathlib.Path("/proc/self/cgroup").read_text())
-    above = f"cpu/{old[1]}" if old else own_group()
-    values = {"cpu.max": f"{100 * percent} 10000", "cpu.weight": weight} if not old else \
-        {"cpu.cfs_period_us": 10000, "cpu.cfs_quota_us": 100 * percent, "cpu.shares": 1024 * weight // 100}
+    old = re.search(rf":{controller}(?:,cpuacct)?:/(.*)", pathlib.Path("/proc/self/cgroup").read_text())
+    above = f"{controller}/{old[1]}" if old else own_group()
+    values = version_1 if old else version_2
     directory = pathlib.Path("/sys/fs/cgroup", above, f"raftd-test-{os.getpid()}-{next(NUMBERS)}")
     directory.mkdir()
     try:

@@ -12,7 +12,7 @@ foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': st
       depend_files: files('mutants.toml', 'level-2.toml', 'contest.toml', 'lag.toml', 'journal.toml', 'stopwatches.toml',
         'certificates.toml', 'early.toml', 'ties.toml', 'history.toml', 'streams.toml', 'attack.toml', 'quota.toml', 'ability.toml',
         'identity.toml', 'supervisor.toml', 'agenda.toml', 'mesh.toml', 'maintenance.toml', 'hand-over.toml',
-        'planned.toml', 'removal.toml', 'successor.toml', 'files.toml', 'placement.toml', 'spares.toml', 'truth.toml'),
+        'planned.toml', 'removal.toml', 'successor.toml', 'files.toml', 'placement.toml', 'spares.toml', 'truth.toml', 'install.toml'),
       build_by_default: false)
   endforeach
   woven += {room: made}
@@ -35,7 +35,7 @@ unit_mutants = []
 foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
     'node/copies', 'node/drops', 'node/lost', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement', 'node/protocol',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/replacing', 'node/slowness',
-    'node/snapshots', 'node/space', 'node/spares', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
+    'node/install', 'node/snapshots', 'node/space', 'node/spares', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
     'state/history', 'state/level_2', 'state/model', 'state/remains', 'state/summary']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
     '../unit/core' / name.replace('/', '/test_') + '.c',
@@ -45,7 +45,7 @@ foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/conte
     include_directories: inc,
     c_args: name == 'state/model' ? [] : unit_args, build_by_default: false)
 endforeach
-foreach name : ['call/standby', 'call/ties', 'etcd/leases', 'etcd/watches']
+foreach name : ['call/calls', 'call/standby', 'call/ties', 'etcd/leases', 'etcd/watches']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
     '../unit/core' / name.replace('/', '/test_') + '.c', call_test_sources.get(fs.name(name), []),
     objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false),
@@ -68,7 +68,7 @@ foreach name : ['moves', 'pauses']
 endforeach
 mutated_store = static_library('mutated_store', woven['store'], 'switch.c',
   dependencies: store_deps, include_directories: inc, build_by_default: false)
-foreach name : ['journal', 'ring', 'commit']
+foreach name : ['journal', 'ring', 'commit', 'rows', 'scrub']
   unit_mutants += executable('store-' + name + '-mutants', '../unit/store/test_' + name + '.c',
     store_test_sources.get(name, []), objects: store_fixture.extract_all_objects(recursive: false),
     link_with: mutated_store, dependencies: [store_deps, cmocka], include_directories: inc, c_args: unit_args,

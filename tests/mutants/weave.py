@@ -19,7 +19,7 @@ TABLES = ("mutants.toml", "level-2.toml", "contest.toml", "lag.toml", "journal.t
           "early.toml", "ties.toml", "history.toml", "streams.toml", "attack.toml", "quota.toml", "ability.toml",
           "identity.toml", "supervisor.toml", "agenda.toml", "mesh.toml", "maintenance.toml", "hand-over.toml",
           "planned.toml", "successor.toml", "removal.toml", "placement.toml", "certificates.toml", "files.toml",
-          "truth.toml", "spares.toml")
+          "truth.toml", "spares.toml", "install.toml")
 
 
 def mutants():

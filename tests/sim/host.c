@@ -105,6 +105,7 @@ static void configure(struct sim *s, struct sim_host *h, struct node_config *con
     config->log_hold_bytes = s->knobs.hold_bytes;
     config->probe_ms = s->seed % 3 ? 0 : 3 * s->knobs.timeout_ms;
     config->piece_bytes_max = s->knobs.piece_bytes;
+    config->part_bytes = s->seed % 4 == 3 ? 100U << hash64_mix(s->seed, h->life) % 6 : 0;
     config->raft.store = h->store->id;
     config->raft.seed = prng_next(&s->prng);
     config->incarnation = h->store->incarnation;
@@ -176,7 +177,7 @@ void host_start(struct sim *s, struct sim_host *h)
     h->told_term = h->store->disk.term;
     h->told_vote = h->store->disk.vote;
     h->told_last = states_durable(h->store);
-    h->told_state = 0;
+    h->told_state = h->loading = 0;
     h->wake_at = SIM_NEVER;
     h->restless = 0;
     h->paused_until = 0;
@@ -386,6 +387,7 @@ static void end_turn(struct sim *s, struct sim_host *h, bool was_persisted)
     if (unable.membership && unable.membership != raft_membership(node_raft(h->node))->index) {
         swaps_check_turn(s, h, &h->force);
     }
+    states_note_installed(s, h);
     check_turn(s, h);
     applications_note_turn(s, h);
     ability_check_turn(s, h, &unable);

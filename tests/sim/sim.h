@@ -110,9 +110,10 @@ enum sim_crash { /* the place in a turn where the next crash comes */
 struct sim_rows { /* the state's rows in it */
     struct sim_row *items;
     uint32_t count, capacity;
-    struct node_mark mark; /* index 0: nothing was checkpointed */
-    struct blob *summary;  /* of the last checkpoint; NULL: none */
-    struct blob *history;  /* that a stop has saved; NULL: none. It has these revisions: */
+    struct node_mark mark;    /* index 0: nothing was checkpointed */
+    struct blob *summary;     /* of the last checkpoint; NULL: none */
+    struct state_rows staged; /* the parts of a snapshot */
+    struct blob *history;     /* that a stop has saved; NULL: none. It has these revisions: */
     uint64_t oldest, newest, rebuilt;
 };
 
@@ -167,6 +168,7 @@ struct sim_history { /* of one process */
     uint64_t summarized; /* its summary may have come with changes up to this revision */
     uint64_t revision;   /* as of the last check */
     raft_index snapshot;
+    bool was_shed; /* for the snapshot that is being loaded, which brings another history */
 };
 
 struct sim_host {
@@ -216,6 +218,7 @@ struct sim_host {
     raft_id told_vote;
     raft_index told_last;
     raft_index told_state; /* of a snapshot that is installed */
+    raft_index loading;    /* of a snapshot that is on disk, and not installed yet; 0: none */
 
     /* As of the last check since the start. */
     struct raft_view view;
@@ -665,6 +668,8 @@ void states_turn(struct sim *s, struct sim_host *h);
 /* Does the host crash around the end of its current checkpoint, before it knows the result? */
 bool states_crash_is_due(struct sim *s, const struct sim_host *h);
 void states_checkpointed(struct sim *s, struct sim_host *h);
+void states_note_installed(struct sim *s,
+                           struct sim_host *h); /* after each call that may install */
 void states_crash(struct sim *s, struct sim_host *h);
 void states_restore(struct sim_host *h);                 /* before the entries */
 void states_restored(struct sim *s, struct sim_host *h); /* after them */

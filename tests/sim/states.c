@@ -34,6 +34,7 @@ void states_done(struct sim_rows *rows)
     rows_clear(rows);
     raft_point_done(&rows->mark.at);
     mem_free(rows->items);
+    state_rows_done(&rows->staged);
     blob_unref(rows->history);
     blob_unref(rows->summary);
 }
@@ -43,6 +44,8 @@ void states_copy(const struct sim_rows *from, struct sim_rows *to)
     *to = *from;
     to->items = from->count ? mem_dup(from->items, from->count * sizeof *from->items) : NULL;
     to->capacity = from->count;
+    to->staged = (struct state_rows){0};
+    state_rows_append(&to->staged, &from->staged);
     (void)blob_ref(to->mark.at.membership);
     (void)blob_ref(to->history);
     (void)blob_ref(to->summary);
@@ -89,8 +92,21 @@ static void write_row(struct sim_rows *rows, const struct state_rows *from, uint
 
 void states_write(struct sim_rows *rows, const struct node_checkpoint *checkpoint)
 {
-    if (checkpoint->anew) {
+    if (checkpoint->is_staged) {
+        if (checkpoint->anew) {
+            state_rows_clear(&rows->staged);
+        }
+        state_rows_append(&rows->staged, &checkpoint->rows);
+        return;
+    }
+    if (checkpoint->anew || checkpoint->takes_staged) {
         rows_clear(rows);
+    }
+    if (checkpoint->takes_staged) {
+        for (uint32_t i = 0; i < rows->staged.count; i++) {
+            write_row(rows, &rows->staged, i);
+        }
+        state_rows_clear(&rows->staged);
     }
     for (uint32_t i = 0; i < checkpoint->rows.count; i++) {
         write_row(rows, &checkpoint->rows, i);
@@ -115,7 +131,9 @@ void states_turn(struct sim *s, struct sim_host *h)
     h->checkpoint = node_checkpoint_take(h->node);
     sim_trace(s, h, "checkpoints its state as of %llu%s",
               (unsigned long long)h->checkpoint->mark.at.index,
-              h->checkpoint->mark.installed ? ", a snapshot" : "");
+              h->checkpoint->is_staged        ? ", a part of a snapshot"
+              : h->checkpoint->mark.installed ? ", a snapshot"
+                                              : "");
     sim_us took = sim_range(s, s->knobs.disk_min, 4 * s->knobs.disk_max);
     if (h->checkpoint->mark.installed && sim_chance(s, s->knobs.install_slow)) {
         took = sim_range(s, took, sim_timeouts(s, 5)); /* long enough for an election meanwhile */
@@ -123,25 +141,30 @@ void states_turn(struct sim *s, struct sim_host *h)
     sim_push(s, SIM_EV_CHECKPOINTED, s->now + took, (uint8_t)(h->id - 1))->life = h->life;
 }
 
-static void note_installed(struct sim *s, struct sim_host *h)
+void states_note_installed(struct sim *s, struct sim_host *h)
 {
-    const struct node_mark *mark = &h->checkpoint->mark;
-
-    if (mark->installed) {
+    if (h->loading && node_checkpointed_to(h->node) >= h->loading) {
         s->stats.snapshots++;
-        h->told_state = mark->at.index; /* independent of what the log saves meanwhile */
+        h->told_state = h->loading; /* independent of what the log saves meanwhile */
+        h->loading = 0;
+    } else if (h->loading && h->crash == SIM_CRASH_NONE && !s->recovering &&
+               sim_chance(s, s->knobs.install_crash / 8)) {
+        h->crash = SIM_CRASH_AT_OUTPUT;
     }
 }
 
 bool states_crash_is_due(struct sim *s, const struct sim_host *h)
 {
-    return h->checkpoint->mark.installed && !s->recovering && sim_chance(s, s->knobs.install_crash);
+    const bool is_part = h->checkpoint->is_staged; /* one of many */
+
+    return (h->checkpoint->mark.installed || is_part) && !s->recovering &&
+           sim_chance(s, s->knobs.install_crash / (is_part ? 8 : 1));
 }
 
 void states_checkpointed(struct sim *s, struct sim_host *h)
 {
     bool is_full = h->low && h->stall_until > s->now;
-    bool fits = !sim_chance(s, 50000) && !is_full;
+    bool fits = !sim_chance(s, h->checkpoint->is_staged ? 10000 : 50000) && !is_full;
     bool later =
         states_crash_is_due(s, h); /* the node knows of the checkpoint, and replaces its log */
 
@@ -149,10 +172,11 @@ void states_checkpointed(struct sim *s, struct sim_host *h)
               (unsigned long long)h->checkpoint->mark.at.index);
     if (fits) {
         states_write(&h->store->rows, h->checkpoint);
-        note_installed(s, h);
+        h->loading = h->checkpoint->mark.installed ? h->checkpoint->mark.at.index : 0;
     }
     h->checkpoint = NULL;
     (fits ? node_checkpointed : node_checkpoint_failed)(h->node);
+    states_note_installed(s, h);
     if (later && h->crash == SIM_CRASH_NONE) {
         h->crash = (enum sim_crash)sim_range(s, SIM_CRASH_AT_OUTPUT, SIM_CRASH_AT_PERSISTED + 1);
     }
@@ -232,10 +256,10 @@ struct copy { /* the rows at the moment when the copy was opened */
 
 static void *source_open(void *arg, raft_id to, struct node_mark *mark)
 {
-    const struct sim_host *h = arg;
+    struct sim_host *h = arg;
     const struct sim_rows *rows = &h->store->rows;
 
-    (void)to;
+    h->history.was_shed |= to == h->id;
     if (rows->mark.at.index == 0 || sim_chance(h->sim, 50000)) {
         return NULL;
     }

@@ -132,6 +132,9 @@ void watchers_host_up(struct sim *s, struct sim_host *h, uint64_t history_bytes)
                                       .summarized = s->revision};
     if (rows->summary) {
         node_restore_summary(h->node, rows->summary->data, rows->summary->size);
+        if (rows->mark.installed) { /* it may have the sender's history */
+            h->history.base = min_u64(revision, state_history(state).oldest);
+        }
     }
     if (!rows->history) {
         return;
@@ -349,7 +352,8 @@ void watcher_act(struct sim *s, uint64_t number)
     uint64_t dice = sim_dice(s, 24);
 
     sim_push(s, SIM_EV_WATCHER, s->now + 1 + sim_dice(s, sim_timeouts(s, 2)), 0)->number = number;
-    if (!host_is_up(h) || h->paused_until > s->now || state_level(node_state(h->node)) < 2) {
+    if (!host_is_up(h) || h->paused_until > s->now || state_level(node_state(h->node)) < 2 ||
+        !node_has_keys(h->node)) {
         return;
     }
     if (!w->host) {
@@ -378,8 +382,10 @@ void watchers_turn(struct sim *s, struct sim_host *h)
     const struct state *state = node_state(h->node);
     struct sim_history *own = &h->history;
     bool installed = h->told_state != own->snapshot;
-    bool jumped = installed && s->commits[h->told_state - 1].revision != own->revision;
+    bool jumped =
+        installed && (own->was_shed || s->commits[h->told_state - 1].revision != own->revision);
 
+    own->was_shed &= !installed;
     if (!installed && state_revision(state) == own->revision) {
         return;
     }
@@ -420,7 +426,7 @@ void watchers_host_down(struct sim *s, const struct sim_host *h)
 void watchers_finish(struct sim *s)
 {
     for (struct sim_watcher *w = s->watchers; w < s->watchers + SIM_WATCHERS; w++) {
-        if (w->host) {
+        if (w->host && node_has_keys(w->host->node)) {
             read_some(s, w, UINT64_MAX);
         }
     }

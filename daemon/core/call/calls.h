@@ -34,7 +34,7 @@ void calls_replace_users(struct calls *calls,
 
 /* The turn, in this order. The first three are within that of the node. */
 void calls_begin(struct calls *calls, mono_ms now);
-void calls_start(struct call *call); /* runs its first step, which may end it */
+void calls_start(struct call *call); /* runs its first step, which may end it, or postpones it */
 void calls_ask(struct calls *calls);
 bool calls_own(uint64_t token); /* of an answer or a watch */
 const struct call *calls_find(const struct calls *calls, uint64_t token); /* of an answer */

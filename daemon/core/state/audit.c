@@ -29,6 +29,11 @@ void audit_free(struct audit *a)
     }
 }
 
+bool audit_has_invalid_row(const struct audit *a)
+{
+    return a->has_invalid_row;
+}
+
 static bool is_other(const void *key, size_t key_size, const void *value, size_t value_size)
 {
     struct request_id id;

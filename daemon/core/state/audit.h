@@ -15,6 +15,7 @@ struct audit;
 struct audit *audit_new(void);
 void audit_free(struct audit *a); /* NULL is allowed */
 
+bool audit_has_invalid_row(const struct audit *a); /* state_load_row() would refuse one */
 /* Counts a row. With `is_gone`, takes it out. */
 void audit_count(struct audit *a, const void *key, size_t key_size, const void *value,
                  size_t value_size, bool is_gone);

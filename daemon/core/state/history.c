@@ -105,6 +105,18 @@ void history_trim(struct history *h, uint64_t bytes_max)
     }
 }
 
+uint32_t history_shed(struct history *h, uint32_t count)
+{
+    count = (uint32_t)min_u64(count, h->end - h->first);
+    h->oldest = h->newest ? h->newest + 1 : 0;
+    remains_done(&h->remains);
+    for (uint32_t i = 0; i < count; i++, h->first++) {
+        h->bytes -= change_cost(history_at(h, h->first));
+        change_done(history_at(h, h->first));
+    }
+    return count;
+}
+
 uint64_t history_seek(const struct history *h, uint64_t revision)
 {
     uint64_t low = h->first, high = h->end;

@@ -33,6 +33,9 @@ void history_add(struct history *h, const struct change *change); /* takes its r
 void history_drop_before(struct history *h, uint64_t revision);   /* at most the newest one */
 /* Drops the oldest revisions until the rest fits, but never the newest one. */
 void history_trim(struct history *h, uint64_t bytes_max);
+/* Frees up to `count` changes, also those of the newest revision, and returns their number. From the
+ * first call on, the history has no revision, and is only good for watch_set_move(). */
+uint32_t history_shed(struct history *h, uint32_t count);
 const struct change *history_at(const struct history *h, uint64_t number);
 /* The number of the first change with this revision or a later one; `end` if there is none. */
 uint64_t history_seek(const struct history *h, uint64_t revision);

@@ -31,6 +31,12 @@ struct state {
     uint64_t history_bytes_max;
     struct watch_set *watches;
     struct run *run;
+    bool is_shed;
+    struct kv_item *next_to_shed; /* NULL: all were examined */
+    struct { /* while rows are loaded: the keys with the highest mod_revision */
+        struct kv_item **items;
+        uint32_t count, capacity;
+    } newest;
 };
 
 /* Appends the rows of the leases, and that of the level. */

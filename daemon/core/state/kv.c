@@ -429,6 +429,15 @@ void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item)
     m->bytes += kv_cost(item) - kv_cost(old);
 }
 
+void kv_shed(struct kv_map *m, struct kv_item *item)
+{
+    take_out(&m->tree, item);
+    if (item->lease) {
+        RB_REMOVE(kv_leased, &m->leased, item);
+    }
+    kv_unref(item);
+}
+
 int kv_restore(struct kv_map *m, const struct state_kv *kv)
 {
     if (kv_find(m, kv->key, kv->key_size)) {

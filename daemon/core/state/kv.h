@@ -77,6 +77,9 @@ uint64_t kv_count_own(const struct kv_map *m, const struct span *span); /* own.h
  * `old`. */
 void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item);
 
+/* Removes and releases an item that is no contestant, and leaves `count`, `bytes` and `digest` as they are. */
+void kv_shed(struct kv_map *m, struct kv_item *item);
+
 /* Adds a copy. -RD_ECORRUPT: the key exists already. */
 int kv_restore(struct kv_map *m, const struct state_kv *kv);
 

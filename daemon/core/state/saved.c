@@ -280,13 +280,21 @@ static const char *take_head(struct reader *r, const struct saved_owner *owner, 
     return r->revision < r->state->revision ? "it is older than the state" : NULL;
 }
 
-static const char *take_revisions(struct reader *r)
+/* False: it has used up the bytes, and there may be more revisions. */
+static bool take_revisions(struct reader *r, size_t bytes)
+{
+    for (const size_t left = r->in.left; left - r->in.left < bytes; r->revision--) {
+        if (r->revision == 0 || !take_revision(r)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *check_revisions(const struct reader *r)
 {
     uint64_t newest = r->state->revision;
 
-    while (r->revision > 0 && take_revision(r)) {
-        r->revision--;
-    }
     if (r->revision >= newest || r->state->level < 2) {
         return "it does not have the revision of the state";
     }
@@ -301,7 +309,7 @@ static struct summary summary_of_rest(const struct history *h, uint64_t oldest)
 }
 
 /* The remains of the checkpoint stay, for bytes that have lost their own. */
-static void use_revisions(struct state *s, struct reader *r, uint64_t compacted)
+static void begin_history(struct state *s, const struct reader *r, uint64_t compacted)
 {
     struct history *h = s->history;
     const struct summary summary =
@@ -312,10 +320,20 @@ static void use_revisions(struct state *s, struct reader *r, uint64_t compacted)
     history_set_summary(h, summary);
     h->remains = remains;
     h->compacted = compacted;
-    while (r->count > 0) {
-        history_add(h, &r->changes[--r->count]);
+}
+
+/* False: there are more. */
+static bool use_changes(struct state *s, struct reader *r, size_t bytes)
+{
+    enum { CHANGE_BYTES = 16 }; /* about those of the smallest one */
+
+    for (size_t used = 0; r->count > 0 && used < bytes; used += CHANGE_BYTES) {
+        history_add(s->history, &r->changes[--r->count]);
     }
-    h->newest = s->revision;
+    if (r->count == 0) {
+        s->history->newest = s->revision;
+    }
+    return r->count == 0;
 }
 
 static void take_remains(struct history *h, struct reader *r)
@@ -334,35 +352,80 @@ static void take_remains(struct history *h, struct reader *r)
     }
 }
 
-/* `is_related`: the bytes are known to be from this state or a later one. Then their remains are
- * true even if they lack the revision of the state. */
-static const char *load(struct state *s, const struct saved_owner *owner, struct cursor in,
-                        bool is_related)
-{
-    struct reader r = {.state = s, .in = in, .sealed = in.data};
+struct saved_taking {
+    struct state *state;
+    struct reader reader;
     uint64_t compacted;
-    const char *why = take_head(&r, owner, &compacted);
+    /* The bytes are known to be from this state or a later one. Then their remains are true even if they
+     * lack the revision of the state. */
+    bool is_related;
+    bool has_revisions; /* all of them were read */
+    const char *why;    /* they cannot be used */
+};
 
-    why = why ? why : take_revisions(&r);
-    if (!why) {
-        use_revisions(s, &r, compacted);
+static struct saved_taking *begin_taking(struct state *s, const struct saved_owner *owner,
+                                         struct cursor in, bool is_related)
+{
+    struct saved_taking *t = mem_alloc(sizeof *t);
+
+    *t = (struct saved_taking){
+        .state = s, .reader = {.state = s, .in = in, .sealed = in.data}, .is_related = is_related};
+    t->why = take_head(&t->reader, owner, &t->compacted);
+    return t;
+}
+
+bool saved_take_step(struct saved_taking *t, size_t bytes)
+{
+    struct reader *r = &t->reader;
+
+    if (!t->why && !t->has_revisions) {
+        t->has_revisions = take_revisions(r, bytes);
+        if (!t->has_revisions) {
+            return false;
+        }
+        t->why = check_revisions(r);
+        if (!t->why) {
+            begin_history(t->state, r, t->compacted);
+        }
     }
-    if (!why || (is_related && r.count == 0)) {
-        take_remains(s->history, &r);
+    if (!t->why && !use_changes(t->state, r, bytes)) {
+        return false;
     }
-    kv_map_done(&r.replaced);
-    summary_done(&r.summary);
-    while (r.count > 0) {
-        change_done(&r.changes[--r.count]);
+    if (!t->why || (t->is_related && r->count == 0)) {
+        take_remains(t->state->history, r);
     }
-    mem_free(r.changes);
+    return true;
+}
+
+void saved_take_free(struct saved_taking *t)
+{
+    if (!t) {
+        return;
+    }
+    struct reader *r = &t->reader;
+
+    kv_map_done(&r->replaced);
+    summary_done(&r->summary);
+    while (r->count > 0) {
+        change_done(&r->changes[--r->count]);
+    }
+    mem_free(r->changes);
+    mem_free(t);
+}
+
+static const char *take_at_once(struct saved_taking *t)
+{
+    (void)saved_take_step(t, SIZE_MAX);
+    const char *why = t->why;
+
+    saved_take_free(t);
     return why;
 }
 
 const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
                        size_t size)
 {
-    return load(s, owner, cursor_over(data, size), false);
+    return take_at_once(begin_taking(s, owner, cursor_over(data, size), false));
 }
 
 /* ---- Beside the rows ---- */
@@ -404,7 +467,8 @@ void saved_for_snapshot(const struct state *s, size_t size_max, struct buf *out)
     }
 }
 
-void saved_take(struct state *s, const void *data, size_t size, bool may_be_later)
+struct saved_taking *saved_take_begin(struct state *s, const void *data, size_t size,
+                                      bool may_be_later)
 {
     struct reader r = {.in = cursor_over(data, size), .sealed = data};
     const uint64_t revision = cursor_u64(&r.in), digest = cursor_u64(&r.in);
@@ -412,13 +476,22 @@ void saved_take(struct state *s, const void *data, size_t size, bool may_be_late
         revision == s->revision ? digest == s->map.digest : may_be_later && revision > s->revision;
 
     if (r.in.bad) {
-        return;
+        return NULL;
     }
     take_summary(&r);
     if (fits && s->level > 1 && r.summary.since > 0) {
         history_set_summary(s->history, r.summary);
-        (void)load(s, &NO_OWNER, r.in, true);
-    } else {
-        summary_done(&r.summary);
+        return begin_taking(s, &NO_OWNER, r.in, true);
+    }
+    summary_done(&r.summary);
+    return NULL;
+}
+
+void saved_take(struct state *s, const void *data, size_t size, bool may_be_later)
+{
+    struct saved_taking *t = saved_take_begin(s, data, size, may_be_later);
+
+    if (t) {
+        (void)take_at_once(t);
     }
 }

@@ -55,5 +55,12 @@ void saved_for_snapshot(const struct state *s, size_t size_max,
 /* Reads either into a state that was just loaded, before saved_load(). It takes only the bytes of that
  * state, or with `may_be_later` those of a later state of the cluster. */
 void saved_take(struct state *s, const void *data, size_t size, bool may_be_later);
+/* The same in steps, for a state that nobody uses meanwhile. The bytes are borrowed until the end. NULL:
+ * nothing is left to do. */
+struct saved_taking *saved_take_begin(struct state *s, const void *data, size_t size,
+                                      bool may_be_later);
+/* Works through about that many bytes. True: it has ended. */
+bool saved_take_step(struct saved_taking *t, size_t bytes);
+void saved_take_free(struct saved_taking *t); /* also before the end; NULL is allowed */
 
 #endif

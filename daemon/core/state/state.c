@@ -5,6 +5,7 @@
 #include "base/crc.h"
 #include "base/minmax.h"
 #include "core/state/internal.h"
+#include "core/state/permit.h"
 #include "core/state/rows.h"
 #include "core/state/watch.h"
 
@@ -36,6 +37,7 @@ void state_free(struct state *s)
         kv_map_done(&s->deleted);
         lease_set_done(&s->leases);
         window_set_done(&s->windows);
+        mem_free(s->newest.items);
         mem_free(s);
     }
 }
@@ -62,7 +64,7 @@ void state_succeed(struct state *s, struct state *old)
     s->watches = old->watches;
     old->watches = unused;
     s->history_bytes_max = old->history_bytes_max;
-    if (s->history->newest == old->history->newest) { /* the old history lacks nothing */
+    if (s->history->newest == old->history->newest && !old->is_shed) { /* it lacks nothing */
         s->history = old->history;
         old->history = rebuilt;
     } else {
@@ -71,6 +73,35 @@ void state_succeed(struct state *s, struct state *old)
     }
     watch_set_move(s->watches, s);
     state_free(old);
+}
+
+static bool is_needed_by_locks(const struct kv_item *item)
+{
+    return kv_is_own(item) || line_prefix_size(item) > 0 ||
+           span_order(item->key, item->key_size, PERMIT_KEY, sizeof PERMIT_KEY - 1) == 0;
+}
+
+bool state_shed(struct state *s, uint32_t count)
+{
+    if (!s->is_shed) {
+        s->is_shed = true;
+        s->next_to_shed = kv_lower_bound(&s->map, NULL, 0);
+    }
+    count -= history_shed(s->history, count);
+    for (; count > 0 && s->next_to_shed; count--) {
+        struct kv_item *item = s->next_to_shed;
+
+        s->next_to_shed = kv_next(item);
+        if (!is_needed_by_locks(item)) {
+            kv_shed(&s->map, item);
+        }
+    }
+    return count > 0;
+}
+
+bool state_is_shed(const struct state *s)
+{
+    return s->is_shed;
 }
 
 /* ---- What a transaction has changed ---- */
@@ -249,7 +280,7 @@ uint32_t state_examined(const struct state *s)
 
 void state_skip(struct state *s, uint64_t index, uint64_t term)
 {
-    rd_assert(index > s->index);
+    rd_assert(index > s->index && !s->is_shed);
     rd_assert(term >= s->term);
     s->index = index;
     s->term = term;
@@ -315,6 +346,7 @@ void state_each(const struct state *s, const void *prefix, size_t prefix_size, c
 void state_read(const struct state *s, const void *txn, size_t size, struct state_result *result,
                 struct state_answer *answer)
 {
+    rd_assert(!s->is_shed);
     *result = (struct state_result){.revision = s->revision, .index = s->index, .term = s->term};
     s->run->is_entry = false;
     run_txn(s->run, &(struct state_command){.txn = txn, .txn_size = size}, result, answer);
@@ -521,6 +553,41 @@ void state_data_rows(const struct state *s, struct state_rows *rows)
 
 /* ---- Rebuilding ---- */
 
+/* Remembers the keys of the newest revision, because a search among millions would stall the loop. They
+ * are few, and come almost in order. */
+static void note_newest(struct state *s, struct kv_item *item)
+{
+    const uint64_t newest = s->newest.count ? s->newest.items[0]->mod_revision : 0;
+
+    if (item->mod_revision < newest) {
+        return;
+    }
+    uint32_t at = item->mod_revision == newest ? s->newest.count : 0;
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
+    struct kv_item **items = mem_grow(s->newest.items, at, &s->newest.capacity, sizeof *items);
+
+    s->newest.items = items;
+    s->newest.count = at + 1;
+    for (; at > 0 &&
+           span_order(items[at - 1]->key, items[at - 1]->key_size, item->key, item->key_size) > 0;
+         at--) {
+        items[at] = items[at - 1];
+    }
+    items[at] = item;
+}
+
+static int load_key(struct state *s, const struct state_kv *kv)
+{
+    if (kv_find(&s->map, kv->key, kv->key_size)) {
+        return -RD_ECORRUPT;
+    }
+    struct kv_item *item = kv_item_new(kv);
+
+    kv_replace(&s->map, NULL, item);
+    note_newest(s, item);
+    return 0;
+}
+
 int state_load_row(struct state *s, const void *key, size_t key_size, const void *value,
                    size_t value_size)
 {
@@ -531,7 +598,7 @@ int state_load_row(struct state *s, const void *key, size_t key_size, const void
 
     rd_assert(s->index == 0);
     if (rows_parse_key(key, key_size, value, value_size, &kv) == 0) {
-        return kv_restore(&s->map, &kv);
+        return load_key(s, &kv);
     }
     if (rows_parse_request(key, key_size, value, value_size, &id, &result) == 0) {
         return window_restore(&s->windows, &id, &result);
@@ -556,10 +623,10 @@ static void rebuild_history(struct state *s)
     for (struct kv_item *item = kv_lower_bound(&s->deleted, NULL, 0); item; item = kv_next(item)) {
         history_add(s->history, &(struct change){s->revision, kv_ref(item), NULL});
     }
-    for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {
-        if (item->mod_revision == s->revision) {
-            history_add(s->history, &(struct change){s->revision, NULL, kv_ref(item)});
-        }
+    const bool has_puts = s->newest.count > 0 && s->newest.items[0]->mod_revision == s->revision;
+
+    for (uint32_t i = 0; has_puts && i < s->newest.count; i++) {
+        history_add(s->history, &(struct change){s->revision, NULL, kv_ref(s->newest.items[i])});
     }
 }
 
@@ -573,5 +640,7 @@ int state_load_done(struct state *s, uint64_t index, uint64_t term, uint64_t rev
     if (s->level > 1) {
         rebuild_history(s);
     }
+    mem_free(s->newest.items);
+    s->newest = (typeof(s->newest)){0};
     return state_digest(s) == digest ? 0 : -RD_ECORRUPT;
 }

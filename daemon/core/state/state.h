@@ -38,6 +38,13 @@ void state_compact(struct state *s, uint64_t revision);
  * the history. Frees `old`. */
 void state_succeed(struct state *s, struct state *old);
 
+/* For a state that is about to be replaced or freed. Each call frees up to `count` changes of the history and
+ * keys of clients. True: none is left. What locks need stays: leases, contestants, the permit and the internal
+ * keys. Index, revision, digest and sizes stay, too. Nothing may be applied any more, and nobody may
+ * read other keys or a watch. */
+bool state_shed(struct state *s, uint32_t count);
+bool state_is_shed(const struct state *s); /* since the first of those calls */
+
 /* ---- Writing ---- */
 
 struct state_result {

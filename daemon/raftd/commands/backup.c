@@ -237,7 +237,7 @@ static void go_on(struct server *s, struct slot *slot)
         } else {
             send_rows(s, slot);
         }
-    } else if (!b->snapshot &&
+    } else if (!b->snapshot && node_has_keys(s->node) &&
                (server_files_verdict(s) || (is_on_disk && !server_snapshots_wait(s)))) {
         open_rows(s, slot); /* even if it is late, because there is nothing left to wait for */
     } else if (!b->snapshot && !is_on_disk && b->checkpoint_failures != s->checkpoint_failures) {

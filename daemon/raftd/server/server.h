@@ -30,6 +30,7 @@
 #include "store/worker.h"
 
 enum { SERVER_PIECE_BYTES = 256 << 10 }; /* of a snapshot or a backup, in one message */
+enum { SERVER_PART_BYTES = 4 << 20 };    /* of a received snapshot, in one transaction */
 
 enum { SERVER_READ_WAIT_MS = 5000 }; /* at a stop, for a disk that may never answer */
 
@@ -230,7 +231,7 @@ struct server {
     raft_index checkpoint_wanted; /* a client waits until the rows on disk are as of this entry */
     struct snapshot *closed_snapshots; /* a list of those whose last read is still under way */
     uint32_t rows_readers;             /* open snapshots and backups */
-    /* the checkpoint under way installs a snapshot as of this entry; 0: it does not */
+    /* a snapshot as of this entry is being written or loaded; 0: none is */
     raft_index checkpoint_snapshot;
     uint32_t checkpoint_format; /* of the checkpoint under way */
 

@@ -103,7 +103,12 @@ bool server_snapshot_is_ready(void *snapshot)
 
 static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
 {
-    void *snapshot = server_files_verdict(arg) ? NULL : server_snapshot_open(arg, mark);
+    struct server *s = arg;
+
+    if (to == s->config->node_id) { /* it loads the rows that it has just written */
+        return server_snapshot_open(s, mark);
+    }
+    void *snapshot = server_files_verdict(s) ? NULL : server_snapshot_open(s, mark);
 
     if (snapshot) {
         log_notice("raftd",

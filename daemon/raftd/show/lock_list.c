@@ -351,7 +351,7 @@ static uint32_t put_leases(struct jw *j, const struct state *state)
         steps += 1 + (steps < LOCK_LIST_STEPS_MAX ? keys : 0);
         jw_object(j, NULL);
         put_lease(j, state, lease->id, true);
-        jw_u64_or_null(j, "keys", keys <= LOCK_LIST_KEYS_MAX, keys);
+        jw_u64_or_null(j, "keys", keys <= LOCK_LIST_KEYS_MAX && !state_is_shed(state), keys);
         jw_object_end(j);
     }
     jw_array_end(j);

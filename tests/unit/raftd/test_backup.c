@@ -98,6 +98,12 @@ raft_index node_checkpointed_to(const struct node *n)
     return fake.checkpointed;
 }
 
+bool node_has_keys(const struct node *n)
+{
+    (void)n;
+    return true;
+}
+
 const struct state *node_state(const struct node *n)
 {
     (void)n;

@@ -219,6 +219,95 @@ static void a_checkpoint_that_does_not_fit_changes_nothing(void **state)
     assert_string_equal(seen.text, "a=1 ");
 }
 
+/* ---- Snapshots in parts ---- */
+
+static void stage(struct store *s, bool anew, const struct store_row *rows, uint32_t count)
+{
+    store_state_submit(s, &(struct store_checkpoint){
+                              .is_staged = true, .anew = anew, .rows = rows, .rows_count = count});
+    wait_checkpoint(s);
+}
+
+static void take_staged(struct store *s, const struct store_row *last, raft_index index)
+{
+    store_state_submit(
+        s, &(struct store_checkpoint){
+               .takes_staged = true,
+               .rows = last,
+               .rows_count = 1,
+               .mark = {.at = {.index = index, .term = 3}, .revision = 4, .digest = 5}});
+    wait_checkpoint(s);
+}
+
+static size_t staged_count(const char *dir)
+{
+    struct store_env env;
+    MDB_txn *txn;
+    MDB_dbi dbi;
+    MDB_stat stat;
+
+    assert_int_equal(store_env_inspect(dir, STORE_ENV_STATE, &env), 0); /* checks all pages */
+    assert_int_equal(store_env_open_database(env.mdb, STORE_NAME_STAGED, 0, &dbi), 0);
+    assert_int_equal(mdb_txn_begin(env.mdb, NULL, MDB_RDONLY, &txn), 0);
+    assert_int_equal(mdb_stat(txn, dbi, &stat), 0);
+    mdb_txn_abort(txn);
+    store_env_close(&env);
+    return stat.ms_entries;
+}
+
+static void staged_rows_replace_the_old_ones_at_once(void **state)
+{
+    static char large[20000];
+    struct store_info info;
+    struct store_mark mark;
+    struct store_row read;
+    struct seen seen;
+    const struct store_row old[] = {row("a", "1"), {"b", 1, large, sizeof large, false}};
+    const struct store_row parts[] = {row("dropped", "2"), row("c", "3"), row("d", "4"),
+                                      row("e", "5"), row("f", "6")};
+
+    struct store *s = fixture_open(*state, &info);
+    assert_int_equal(store_start(s), 0);
+    checkpoint(s, true, old, 2, 7);
+    stage(s, true, parts, 1);
+    stage(s, true, parts + 1, 1);
+    checkpoint(s, false, parts, 1, 8);
+    stage(s, false, parts + 2, 1);
+    struct store_snapshot *before = store_snapshot_open(s, &mark);
+    assert_int_equal(mark.at.index, 8);
+    take_staged(s, parts + 3, 20);
+    checkpoint(s, false, parts + 4, 1, 21);
+    assert_int_equal(store_snapshot_next(before, &read), 1);
+    assert_memory_equal(read.key, "a", 1);
+    store_snapshot_close(before);
+    store_close(s);
+    assert_int_equal(staged_count(*state), 0);
+    assert_int_equal(load(*state, &seen), 21);
+    assert_string_equal(seen.text, "c=3 d=4 e=5 f=6 ");
+}
+
+static void a_start_deletes_staged_rows(void **state)
+{
+    struct store_info info;
+    struct seen seen;
+    const struct store_row rows[] = {row("a", "1"), row("b", "2")};
+
+    struct store *s = fixture_open(*state, &info);
+    assert_int_equal(store_start(s), 0);
+    checkpoint(s, true, rows, 1, 7);
+    stage(s, true, rows + 1, 1);
+    store_close(s);
+    assert_int_equal(load(*state, &seen), 7);
+    assert_string_equal(seen.text, "a=1 ");
+    assert_int_equal(staged_count(*state), 1);
+    s = fixture_open(*state, &info);
+    assert_int_equal(store_start(s), 0);
+    store_close(s);
+    assert_int_equal(staged_count(*state), 0);
+    assert_int_equal(load(*state, &seen), 7);
+    assert_string_equal(seen.text, "a=1 ");
+}
+
 /* ---- Damage ---- */
 
 static void flip_record(MDB_txn *txn, MDB_dbi named, void *name)
@@ -341,6 +430,10 @@ static void rows_and_mark_survive_a_kill_together(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(staged_rows_replace_the_old_ones_at_once, fixture_setup,
+                                        fixture_teardown),
+        cmocka_unit_test_setup_teardown(a_start_deletes_staged_rows, fixture_setup,
+                                        fixture_teardown),
         cmocka_unit_test_setup_teardown(rows_are_kept_changed_and_deleted, fixture_setup,
                                         fixture_teardown),
         cmocka_unit_test_setup_teardown(long_keys_with_one_hash_stay_apart, fixture_setup,

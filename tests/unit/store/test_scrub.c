@@ -56,14 +56,24 @@ static const struct store_auditor auditor = {sum_open, sum_count, sum_matches, m
 
 /* ---- A store with short and long keys, and small and large values ---- */
 
+static void submit(const struct store_checkpoint *c)
+{
+    struct pollfd ready = {.fd = store_state_event_fd(t.store), .events = POLLIN};
+    int code;
+
+    store_state_submit(t.store, c);
+    do {
+        assert_int_equal(poll(&ready, 1, 60000), 1);
+    } while (!store_state_completed(t.store, &code));
+    assert_int_equal(code, 0);
+}
+
 /* Changes each `every`-th row, or deletes it. */
 static void checkpoint(uint32_t every, bool anew)
 {
     static uint8_t bytes[2 * VALUE_MAX];
     static struct store_row rows[ROWS];
-    struct pollfd ready = {.fd = store_state_event_fd(t.store), .events = POLLIN};
     struct store_checkpoint c = {.anew = anew, .rows = rows};
-    int code;
 
     for (size_t i = 0; i < sizeof bytes; i++) {
         bytes[i] = (uint8_t)prng_range(&t.prng, 0, 255);
@@ -80,11 +90,7 @@ static void checkpoint(uint32_t every, bool anew)
         t.digest += t.hashes[i];
     }
     c.mark = (struct store_mark){.at = {.index = ++t.index, .term = 1}, .digest = t.digest};
-    store_state_submit(t.store, &c);
-    do {
-        assert_int_equal(poll(&ready, 1, 60000), 1);
-    } while (!store_state_completed(t.store, &code));
-    assert_int_equal(code, 0);
+    submit(&c);
 }
 
 static void start(void)
@@ -165,6 +171,33 @@ static uint64_t size_of(const char *name)
 }
 
 /* ---- The scrub ---- */
+
+/* The parts arrive between its steps, and so does the switch. */
+static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
+{
+    const struct store_row row = {"key00000", 8, "staged", 6, false};
+    const struct store_checkpoint part = {
+        .is_staged = true, .anew = true, .rows = &row, .rows_count = 1};
+    struct store_finding found;
+
+    (void)state;
+    store_scrub_begin(t.store, &auditor);
+    uint32_t steps = 0;
+    for (; !store_scrub_step(t.store, &found); steps++) {
+        submit(&part);
+    }
+    assert_int_equal(found.verdict, STORE_SOUND);
+    store_scrub_begin(t.store, &auditor);
+    for (uint32_t i = 0; i + 2 < steps; i++) {
+        assert_false(store_scrub_step(t.store, &found));
+    }
+    submit(&(struct store_checkpoint){
+        .takes_staged = true,
+        .mark = {.at = {.index = ++t.index, .term = 1}, .digest = hash_of(&row)}});
+    while (!store_scrub_step(t.store, &found)) {
+    }
+    assert_int_equal(found.verdict, STORE_SOUND);
+}
 
 static void a_scrub_follows_the_checkpoints_between_its_steps(void **state)
 {
@@ -377,6 +410,8 @@ static void an_older_copy_in_the_same_inode_is_a_loss(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_scrub_counts_staged_rows_only_after_the_switch, setup,
+                                        teardown),
         store_test(a_scrub_follows_the_checkpoints_between_its_steps),
         store_test(each_kind_of_damage_has_its_verdict),
         store_test(damaged_entries_are_dropped_only_if_the_state_has_them_all),

@@ -38,7 +38,7 @@ static struct saved_owner owner_of(const struct node *n)
 
 void node_restore_summary(struct node *n, const void *data, size_t size)
 {
-    saved_take(n->state, data, size, false);
+    saved_take(n->state, data, size, true); /* it may have come with a snapshot */
 }
 
 const char *node_restore_history(struct node *n, const void *data, size_t size)
@@ -69,9 +69,20 @@ struct state_rows *checkpoint_rows(struct node *n)
     return n->config.keeps_rows ? &n->checkpoint.rows : NULL;
 }
 
+static bool has_snapshot_rows(const struct node *n)
+{
+    return snapshot_receive_is_whole(n) || snapshot_receive_has_part(n);
+}
+
+/* The staged rows belong to a snapshot that was dropped. */
+static bool has_leftovers(const struct node *n)
+{
+    return n->checkpoint.has_staged && !n->incoming.has_parts;
+}
+
 bool node_checkpoint_is_urgent(const struct node *n)
 {
-    return snapshot_receive_is_whole(n);
+    return has_snapshot_rows(n) || has_leftovers(n);
 }
 
 uint64_t node_checkpoint_bytes(const struct node *n)
@@ -97,11 +108,14 @@ bool node_checkpoint_wanted(const struct node *n)
     raft_index applied = state_index(n->state);
     const struct raft_view view = view_of(n);
 
-    if (!n->config.keeps_rows || n->checkpoint.under_way) {
+    if (!n->config.keeps_rows || n->checkpoint.under_way || snapshot_receive_is_written(n)) {
         return false;
     }
-    if (snapshot_receive_is_whole(n)) { /* its term has to be durable first */
+    if (has_snapshot_rows(n)) { /* its term has to be durable first */
         return view.hard_saved;
+    }
+    if (has_leftovers(n)) {
+        return true;
     }
     /* A state that is ahead of the log on disk could not be restored. */
     return applied != n->checkpoint.index && view.saved >= applied;
@@ -118,21 +132,26 @@ struct node_mark node_applied_mark(struct node *n)
 
 const struct node_checkpoint *node_checkpoint_take(struct node *n)
 {
+    struct node_checkpoint *hand = &n->checkpoint.hand;
+
     rd_assert(node_checkpoint_wanted(n));
     n->checkpoint.under_way = true;
-    n->checkpoint.hand.summary.size = 0;
-    saved_for_checkpoint(snapshot_receive_is_whole(n) ? n->incoming.state : n->state,
-                         &n->checkpoint.hand.summary);
-    if (snapshot_receive_is_whole(n)) {
-        snapshot_receive_checkpoint(n, &n->checkpoint.hand);
-        return &n->checkpoint.hand;
+    *hand = (struct node_checkpoint){.summary = hand->summary};
+    hand->summary.size = 0;
+    if (has_snapshot_rows(n)) {
+        snapshot_receive_checkpoint(n, hand);
+        n->checkpoint.has_staged |= hand->is_staged;
+    } else if (has_leftovers(n)) {
+        hand->is_staged = hand->anew = true;
+    } else {
+        saved_for_checkpoint(n->state, &hand->summary);
+        n->checkpoint.rows_limit = ROWS_BYTES;
+        hand->level = state_level(n->state);
+        hand->anew = n->checkpoint.index == 0;
+        swap_rows(&hand->rows, &n->checkpoint.rows);
+        hand->mark = node_applied_mark(n);
     }
-    n->checkpoint.rows_limit = ROWS_BYTES;
-    n->checkpoint.hand.level = state_level(n->state);
-    n->checkpoint.hand.anew = n->checkpoint.index == 0;
-    swap_rows(&n->checkpoint.hand.rows, &n->checkpoint.rows);
-    n->checkpoint.hand.mark = node_applied_mark(n);
-    return &n->checkpoint.hand;
+    return hand;
 }
 
 /* The buffer of the rows is not kept, because it may be as large as the whole state. */
@@ -142,16 +161,30 @@ static void checkpoint_done(struct node *n)
     state_rows_done(&n->checkpoint.hand.rows);
 }
 
+void checkpoint_turn(struct node *n)
+{
+    const raft_index installed = snapshot_receive_install(n);
+
+    n->checkpoint.index = installed ? installed : n->checkpoint.index;
+}
+
 void node_checkpointed(struct node *n)
 {
-    rd_assert(n->checkpoint.under_way);
-    n->checkpoint.under_way = false;
-    n->checkpoint.index = n->checkpoint.hand.mark.at.index;
-    if (snapshot_receive_is_written(n)) {
-        state_rows_done(&n->checkpoint.rows); /* of the state before the snapshot */
+    struct checkpoint *c = &n->checkpoint;
+
+    rd_assert(c->under_way);
+    c->under_way = false;
+    if (c->hand.is_staged) {
+        c->has_staged = c->hand.rows.count > 0;
+    } else if (snapshot_receive_is_written(n)) {
+        c->has_staged &= !c->hand.takes_staged;
+        state_rows_done(&c->rows); /* of the state before the snapshot */
         snapshot_receive_written(n);
+    } else {
+        c->index = c->hand.mark.at.index;
     }
     checkpoint_done(n);
+    checkpoint_turn(n);
 }
 
 void node_checkpoint_failed(struct node *n)
@@ -160,9 +193,10 @@ void node_checkpoint_failed(struct node *n)
 
     rd_assert(n->checkpoint.under_way);
     n->checkpoint.under_way = false;
-    if (snapshot_receive_is_written(n)) {
+    /* With one checkpoint at a time, a snapshot that has parts is the one to which this part belongs. */
+    if (n->checkpoint.hand.is_staged ? n->incoming.has_parts : snapshot_receive_is_written(n)) {
         snapshot_receive_failed(n);
-    } else {
+    } else if (!n->checkpoint.hand.is_staged) {
         state_rows_append(rows, &n->checkpoint.rows);
         state_rows_compact(rows);
         swap_rows(rows, &n->checkpoint.rows);

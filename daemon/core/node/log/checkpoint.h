@@ -9,12 +9,14 @@ struct checkpoint {
     struct state_rows rows;      /* changed since the checkpoint under way, or since the last one */
     struct node_checkpoint hand; /* the checkpoint under way */
     bool under_way;
+    bool has_staged;     /* the disk may have staged rows */
     uint64_t rows_limit; /* above this size, older versions of a row are dropped */
     raft_index index;    /* the rows on disk are as of this entry; 0: there are none */
 };
 
 /* where to add changed rows; NULL: they are not stored */
 struct state_rows *checkpoint_rows(struct node *n);
+void checkpoint_turn(struct node *n);
 void checkpoint_free(struct node *n);
 
 #endif

@@ -1,13 +1,22 @@
 /* The snapshot that this node receives.
  *
- * Pieces after a missing one are held. The rows are collected in memory and checked as a whole.
- * The state thread writes them in one transaction, and only then the log starts again after the
- * snapshot. Until then this node's own data is unchanged, so an incomplete snapshot can be
- * dropped at any time (traps 39 to 42). */
+ * Pieces after a missing one are held. The rows are staged on disk in parts, and checked as a whole.
+ * One transaction then makes them the rows of the state, and only after that the log starts again
+ * after the snapshot. Until that transaction this node's own data is unchanged, so an incomplete
+ * snapshot can be dropped at any time (traps 39 to 42).
+ *
+ * Beside a small state, the new one is built in memory as the rows arrive. Beside a large one,
+ * snapshot_load.c builds it from the disk, after that transaction. */
 #include "base/minmax.h"
 #include "core/node/internal.h"
+#include "core/state/audit.h"
 #include "core/state/saved.h"
 #include "core/state/stream.h"
+
+enum {
+    ROW_COST = 96, /* bytes that a row needs on its way to disk, besides its own */
+    SUMMARY_BYTES = 1 << 20,
+};
 
 static bool is_from(const struct snapshot_receive *in, const struct raft_msg *m)
 {
@@ -23,11 +32,13 @@ static void snapshot_receive_drop(struct node *n)
 {
     struct snapshot_receive *in = &n->incoming;
 
-    rd_assert(in->phase != NODE_INCOMING_WRITING);
+    rd_assert(!snapshot_receive_is_written(n));
     for (uint32_t i = 0; i < in->held_count; i++) {
         blob_unref(in->held[i].data);
     }
-    state_free(in->state);
+    saved_take_free(in->taking);
+    snapshot_load_discard(n, in->state);
+    audit_free(in->audit);
     state_rows_done(&in->rows);
     buf_done(&in->history);
     raft_point_done(&in->mark.at);
@@ -43,7 +54,12 @@ static int take_row(void *arg, const void *key, size_t key_size, const void *val
         buf_put(&in->history, value, value_size);
         return in->history.size <= STREAM_HISTORY_MAX ? 0 : -RD_ECORRUPT;
     }
-    int code = state_load_row(in->state, key, key_size, value, value_size);
+    if (in->audit) {
+        audit_count(in->audit, key, key_size, value, value_size, false);
+    }
+    const int code = !in->audit ? state_load_row(in->state, key, key_size, value, value_size)
+                     : audit_has_invalid_row(in->audit) ? -RD_ECORRUPT
+                                                        : 0;
     if (code == 0) {
         state_rows_put(&in->rows, key, key_size, value, value_size);
     }
@@ -61,8 +77,15 @@ static bool is_membership(const struct stream_head *head)
     return code == 0;
 }
 
-static int take_head(struct snapshot_receive *in, const struct blob *data)
+static bool has_large_state(const struct node *n)
 {
+    return n->config.part_bytes && n->outgoing.source.open &&
+           state_bytes(n->state) > n->config.part_bytes;
+}
+
+static int take_head(struct node *n, const struct blob *data)
+{
+    struct snapshot_receive *in = &n->incoming;
     const struct raft_msg *m = &in->last;
     struct stream_head head;
     int code = stream_get_head(data->data, data->size, &head);
@@ -71,7 +94,11 @@ static int take_head(struct snapshot_receive *in, const struct blob *data)
         !is_membership(&head)) {
         return -RD_ECORRUPT;
     }
-    in->state = state_new();
+    if (has_large_state(n)) {
+        in->audit = audit_new();
+    } else {
+        in->state = state_new();
+    }
     in->mark = (struct node_mark){
         .at = {.index = head.index,
                .term = head.term,
@@ -85,28 +112,52 @@ static int take_head(struct snapshot_receive *in, const struct blob *data)
     return 0;
 }
 
-/* The snapshot is sound without it. */
-static void take_history(struct snapshot_receive *in)
+/* The history may have several 100,000 changes, so each turn reads only a part of it. */
+static void continue_history(struct node *n)
 {
-    saved_take(in->state, in->history.data, in->history.size, true);
-    buf_done(&in->history);
+    struct snapshot_receive *in = &n->incoming;
+    const size_t bytes = n->config.part_bytes ? n->config.piece_bytes_max : SIZE_MAX;
+
+    if (in->taking && saved_take_step(in->taking, bytes)) {
+        saved_take_free(in->taking);
+        in->taking = NULL;
+    }
 }
 
-static int take_piece(struct snapshot_receive *in, const struct node_piece *p)
+/* The snapshot is valid without it. */
+static void take_history(struct node *n)
 {
+    struct snapshot_receive *in = &n->incoming;
+
+    in->taking = saved_take_begin(in->state, in->history.data, in->history.size, true);
+    continue_history(n);
+}
+
+static int check_digest(struct snapshot_receive *in)
+{
+    const struct node_mark *mark = &in->mark;
+
+    if (in->audit) {
+        return audit_matches(in->audit, mark->revision, mark->digest) ? 0 : -RD_ECORRUPT;
+    }
+    return state_load_done(in->state, mark->at.index, mark->at.term, mark->revision, mark->digest);
+}
+
+static int take_piece(struct node *n, const struct node_piece *p)
+{
+    struct snapshot_receive *in = &n->incoming;
     const struct blob *data = p->data;
-    int code = p->offset == 0 ? take_head(in, data)
+    int code = p->offset == 0 ? take_head(n, data)
                : p->done      ? stream_check_tail(data->data, data->size, in->received)
                               : stream_each_row(data->data, data->size, take_row, in);
 
     in->received += data->size;
     if (code == 0 && p->done) {
-        code = state_load_done(in->state, in->mark.at.index, in->mark.at.term, in->mark.revision,
-                               in->mark.digest);
+        code = check_digest(in);
         in->phase = NODE_INCOMING_WHOLE;
     }
-    if (code == 0 && p->done) {
-        take_history(in);
+    if (code == 0 && p->done && in->state) {
+        take_history(n);
     }
     return code;
 }
@@ -138,13 +189,14 @@ static bool held_next(struct snapshot_receive *in, struct node_piece *out)
     return false;
 }
 
-static int take_all(struct snapshot_receive *in, const struct node_piece *first)
+static int take_all(struct node *n, const struct node_piece *first)
 {
+    struct snapshot_receive *in = &n->incoming;
     struct node_piece next;
-    int code = take_piece(in, first);
+    int code = take_piece(n, first);
 
     while (code == 0 && in->phase == NODE_INCOMING_RECEIVING && held_next(in, &next)) {
-        code = take_piece(in, &next);
+        code = take_piece(n, &next);
         blob_unref(next.data);
     }
     return code;
@@ -163,8 +215,9 @@ static uint64_t held_to(const struct snapshot_receive *in)
 
 static void answer(struct node *n, const struct raft_msg *m, bool reject)
 {
-    const struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->incoming;
 
+    in->owes_answer = false;
     core_step(n, &(struct raft_event){.type = RAFT_EV_PIECE_TAKEN,
                                       .snapshot = {.message = m,
                                                    .offset = in->received,
@@ -201,7 +254,7 @@ void snapshot_receive_take(struct node *n, const struct raft_msg *m)
     if (!is_of(in, m)) {
         /* its sender has given it up */
         bool is_older = is_from(in, m) && m->index < in->last.index;
-        if (is_older || in->phase == NODE_INCOMING_WRITING) {
+        if (is_older || snapshot_receive_is_written(n)) {
             return; /* its sender will ask again */
         }
         snapshot_receive_drop(n);
@@ -209,9 +262,15 @@ void snapshot_receive_take(struct node *n, const struct raft_msg *m)
     }
     remember(in, m);
     if (in->phase == NODE_INCOMING_RECEIVING && m->offset == in->received) {
-        code = take_all(in, &piece);
+        code = take_all(n, &piece);
     } else if (in->phase == NODE_INCOMING_RECEIVING && m->offset > in->received) {
         hold_piece(in, &piece);
+    }
+    /* The sender stops at the end of its window. Any answer would move that window, or make the sender
+     * repeat a piece. */
+    if (code == 0 && snapshot_receive_has_part(n)) {
+        in->owes_answer = true;
+        return;
     }
     answer(n, m, code != 0);
     if (code) {
@@ -224,9 +283,27 @@ bool snapshot_receive_is_whole(const struct node *n)
     return n->incoming.phase == NODE_INCOMING_WHOLE;
 }
 
+bool snapshot_receive_has_part(const struct node *n)
+{
+    const struct snapshot_receive *in = &n->incoming;
+
+    return in->phase == NODE_INCOMING_RECEIVING && n->config.part_bytes &&
+           in->rows.bytes.size + (uint64_t)in->rows.count * ROW_COST >= n->config.part_bytes;
+}
+
 bool snapshot_receive_is_written(const struct node *n)
 {
-    return n->incoming.phase == NODE_INCOMING_WRITING;
+    return n->incoming.phase == NODE_INCOMING_WRITING || n->incoming.phase == NODE_INCOMING_LOADING;
+}
+
+static bool can_answer(const struct node *n)
+{
+    return n->incoming.owes_answer && !snapshot_receive_has_part(n);
+}
+
+mono_ms snapshot_receive_deadline(const struct node *n)
+{
+    return can_answer(n) || n->incoming.taking ? n->now : UINT64_MAX;
 }
 
 /* Drop it if the log has reached its index meanwhile, or if there is a new term. */
@@ -234,12 +311,15 @@ void snapshot_receive_turn(struct node *n)
 {
     struct snapshot_receive *in = &n->incoming;
 
+    continue_history(n);
     if (in->phase != NODE_INCOMING_RECEIVING && in->phase != NODE_INCOMING_WHOLE) {
         return;
     }
     const struct raft_view view = view_of(n);
     if (view.term != in->last.term || view.commit >= in->last.index) {
         snapshot_receive_drop(n);
+    } else if (can_answer(n)) {
+        answer(n, &in->last, false);
     }
 }
 
@@ -247,22 +327,46 @@ void snapshot_receive_checkpoint(struct node *n, struct node_checkpoint *checkpo
 {
     struct snapshot_receive *in = &n->incoming;
 
-    rd_assert(in->phase == NODE_INCOMING_WHOLE);
-    in->phase = NODE_INCOMING_WRITING;
-    state_rows_done(&checkpoint->rows);
     checkpoint->rows = in->rows;
     in->rows = (struct state_rows){0};
-    checkpoint->anew = true;
-    checkpoint->level = state_level(in->state);
+    checkpoint->anew = !in->has_parts;
+    if (in->phase == NODE_INCOMING_RECEIVING) {
+        checkpoint->is_staged = in->has_parts = true;
+        return;
+    }
+    rd_assert(in->phase == NODE_INCOMING_WHOLE);
+    in->phase = NODE_INCOMING_WRITING;
+    checkpoint->takes_staged = in->has_parts;
+    checkpoint->level = in->audit ? audit_level(in->audit) : state_level(in->state);
+    if (in->state && !in->taking) {
+        saved_for_checkpoint(in->state, &checkpoint->summary);
+    } else { /* the sender's history begins with its summary, and any beginning of it can be used */
+        buf_put(&checkpoint->summary, in->history.data, min_u64(in->history.size, SUMMARY_BYTES));
+    }
     checkpoint->mark = in->mark; /* the reference stays here */
     (void)blob_ref(checkpoint->mark.at.membership);
 }
 
-/* The rows on disk are now those of the snapshot. */
 void snapshot_receive_written(struct node *n)
 {
-    struct snapshot_receive *in = &n->incoming;
+    n->incoming.phase = NODE_INCOMING_LOADING;
+    if (!n->incoming.state) {
+        snapshot_load_begin(n, &n->incoming.mark);
+    }
+}
 
+raft_index snapshot_receive_install(struct node *n)
+{
+    struct snapshot_receive *in = &n->incoming;
+    const raft_index index = in->mark.at.index;
+
+    if (in->phase == NODE_INCOMING_LOADING && !in->state &&
+        (in->state = snapshot_load_take(n)) != NULL) {
+        take_history(n);
+    }
+    if (in->phase != NODE_INCOMING_LOADING || !in->state || in->taking) {
+        return 0;
+    }
     state_succeed(in->state, n->state);
     n->state = in->state;
     in->state = NULL;
@@ -278,6 +382,7 @@ void snapshot_receive_written(struct node *n)
         writes_removed(n, false);
         reads_removed(n);
     }
+    return index;
 }
 
 /* It did not fit. This node's own data is unchanged. */
@@ -286,6 +391,14 @@ void snapshot_receive_failed(struct node *n)
     n->incoming.phase = NODE_INCOMING_RECEIVING;
     answer(n, &n->incoming.last, true);
     snapshot_receive_drop(n);
+}
+
+void snapshot_receive_stop(struct node *n)
+{
+    snapshot_load_close(n);
+    if (n->incoming.phase == NODE_INCOMING_RECEIVING) {
+        snapshot_receive_drop(n);
+    }
 }
 
 void snapshot_receive_free(struct node *n)

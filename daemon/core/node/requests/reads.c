@@ -79,7 +79,8 @@ void reads_serve(struct node *n)
     n->reads.alarm = UINT64_MAX;
     for (uint32_t i = 0; i < n->reads.count; i++) {
         struct node_read_slot *s = &n->reads.slots[i];
-        if (s->state == NODE_READ_READY && state_index(n->state) >= s->index) {
+        if (s->state == NODE_READ_READY && state_index(n->state) >= s->index &&
+            !state_is_shed(n->state)) {
             output_answer(n, s->token, 0);
             continue;
         }

@@ -213,9 +213,55 @@ static void the_calls_of_a_removed_user_are_cut(void **state)
     assert_int_equal(other.messages, 2);
 }
 
+/* Returns when node 3 has freed its keys for a snapshot, which it cannot read from its disk yet. */
+static void open_while_loading(void **state)
+{
+    rig_stage(100);
+    desk_open(state, 3, 3);
+    rig_stage(0);
+    struct rig *g = desk.rig;
+    g->checkpoints = true;
+    desk_put("k", 0);
+    rig_cut(g, 3, true);
+    for (uint64_t token = 7000; token < 7030; token++) {
+        rig_write(g, 1, token, "other", "x", 1000);
+        rig_run(g, 20);
+    }
+    g->disks[3].reads_fail = true;
+    rig_cut(g, 3, false);
+    desk_until(!node_has_keys(g->nodes[3]));
+}
+
+static void calls_wait_while_a_snapshot_is_loaded(void **state)
+{
+    struct client get, put;
+
+    open_while_loading(state);
+    desk_native(&put, desk.socket, NATIVE_PUT, "new", "v", NONE, 0);
+    desk_native(&get, desk.port, NATIVE_GET, "k", NULL, (struct admin_request){.stale = true}, 0);
+    desk_run(300);
+    assert_true(get.call && put.call);
+    assert_true(calls_due(&desk.calls) > desk.rig->now);
+    desk.rig->disks[3].reads_fail = false;
+    assert_has(desk_answer(&get), "\"k\"");
+    (void)desk_answer(&put);
+}
+
+static void a_call_does_not_wait_for_a_snapshot_beyond_its_deadline(void **state)
+{
+    struct client get;
+
+    open_while_loading(state);
+    desk_native(&get, desk.port, NATIVE_GET, "k", NULL, (struct admin_request){.stale = true}, 0);
+    assert_int_equal(desk_failure(&get), -RD_ENOT_READY);
+    assert_has(get.why, "is loading a snapshot");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        desk_test(calls_wait_while_a_snapshot_is_loaded),
+        desk_test(a_call_does_not_wait_for_a_snapshot_beyond_its_deadline),
         desk_test(only_an_ordered_entrance_lets_no_revocation_overtake),
         desk_test(a_flood_gets_only_the_share_of_its_lane),
         desk_test(calls_are_counted_on_each_entrance),

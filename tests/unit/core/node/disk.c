@@ -76,6 +76,7 @@ void disk_clear(struct rig_disk *d)
     rows_clear(d);
     mem_free(d->entries);
     mem_free(d->rows);
+    state_rows_done(&d->staged);
     raft_point_done(&d->base);
     raft_point_done(&d->mark.at);
     assert_int_equal(d->readers, 0);
@@ -116,8 +117,21 @@ static void put(struct rig_disk *d, const struct state_rows *rows, const struct 
 
 void disk_checkpoint(struct rig_disk *d, const struct node_checkpoint *checkpoint)
 {
-    if (checkpoint->anew) {
+    if (checkpoint->is_staged) {
+        if (checkpoint->anew) {
+            state_rows_clear(&d->staged);
+        }
+        state_rows_append(&d->staged, &checkpoint->rows);
+        return;
+    }
+    if (checkpoint->anew || checkpoint->takes_staged) {
         rows_clear(d);
+    }
+    if (checkpoint->takes_staged) {
+        for (uint32_t i = 0; i < d->staged.count; i++) {
+            put(d, &d->staged, &d->staged.rows[i]);
+        }
+        state_rows_clear(&d->staged);
     }
     for (uint32_t i = 0; i < checkpoint->rows.count; i++) {
         put(d, &checkpoint->rows, &checkpoint->rows.rows[i]);

@@ -16,7 +16,8 @@ static struct {
     uint64_t entries, bytes, hold_bytes;
     uint32_t piece_bytes;
     uint64_t away_entries;
-} keeps = {1000000, 1 << 30, 1 << 30, 65536, 0};
+    uint32_t part_bytes;
+} keeps = {1000000, 1 << 30, 1 << 30, 65536, 0, 0};
 
 void rig_keep(uint64_t entries, uint64_t bytes, uint64_t hold_bytes, uint32_t piece_bytes)
 {
@@ -25,6 +26,12 @@ void rig_keep(uint64_t entries, uint64_t bytes, uint64_t hold_bytes, uint32_t pi
     keeps.hold_bytes = hold_bytes;
     keeps.piece_bytes = piece_bytes;
     keeps.away_entries = 0;
+    keeps.part_bytes = 0;
+}
+
+void rig_stage(uint32_t part_bytes)
+{
+    keeps.part_bytes = part_bytes;
 }
 
 void rig_keep_for_away(uint64_t entries)
@@ -54,6 +61,7 @@ struct node_config rig_config(raft_id id, uint32_t founders)
                             .log_keep_bytes = keeps.bytes,
                             .log_hold_bytes = keeps.hold_bytes,
                             .piece_bytes_max = keeps.piece_bytes,
+                            .part_bytes = keeps.part_bytes,
                             .founders_count = founders};
 
     (void)snprintf(c.address, sizeof c.address, "h%u:7400", id);

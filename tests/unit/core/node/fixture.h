@@ -96,6 +96,7 @@ struct node_config rig_config(raft_id id, uint32_t founders);
  * pieces. */
 void rig_keep(uint64_t entries, uint64_t bytes, uint64_t hold_bytes, uint32_t piece_bytes);
 void rig_keep_for_away(uint64_t entries); /* after rig_keep() */
+void rig_stage(uint32_t part_bytes);      /* after rig_keep() */
 raft_load_cb rig_no_load;                 /* these nodes store nothing on a disk */
 /* Runs turns, delivers all messages, and lets the time pass. */
 void rig_run(struct rig *g, mono_ms duration);

@@ -1,63 +1,8 @@
 /* Snapshots between nodes: they arrive despite lost messages and crashes. Clients get answers for
  * writes in entries that this node never applied. */
-#include "asking.h"
-
-#include <stdio.h>
+#include "behind.h"
 
 #include "base/minmax.h"
-
-enum { KEYS = 60 };
-
-static uint64_t last_token = 5000;
-
-static void write_keys(struct rig *g, raft_id via, int count)
-{
-    char key[16];
-
-    for (int i = 0; i < count; i++) {
-        (void)snprintf(key, sizeof key, "key%d", i);
-        rig_write(g, via, ++last_token, key, "a value of some forty bytes, all the same", 5000);
-        if (i % 10 == 9) {
-            rig_run(g, 20);
-        }
-    }
-    rig_run(g, 300);
-    assert_code(rig_answer(g, last_token), 0);
-}
-
-/* A cluster in which node 1 leads and checkpoints its state. `away` is cut off until the leader's
- * log no longer has the entries that it needs. */
-static void leave_behind(struct rig *g, raft_id away)
-{
-    raft_index had = rig_view(g, away).last;
-
-    rig_cut(g, away, true);
-    write_keys(g, 1, KEYS);
-    assert_true(rig_view(g, 1).base > had);
-}
-
-static void begin(struct rig *g, uint32_t count, uint32_t voters)
-{
-    rig_keep(8, 1 << 20, 1 << 20, 200);
-    rig_grow(g, count, voters);
-    g->checkpoints = true;
-    rig_run(g, 200);
-}
-
-static void assert_same_state(const struct rig *g, raft_id a, raft_id b)
-{
-    const struct state *x = node_state(g->nodes[a]);
-    const struct state *y = node_state(g->nodes[b]);
-
-    assert_int_equal(state_index(x), state_index(y));
-    assert_int_equal(state_revision(x), state_revision(y));
-    assert_true(state_digest(x) == state_digest(y));
-}
-
-static bool is_piece(const struct peer_msg *msg)
-{
-    return msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_SNAPSHOT;
-}
 
 static bool is_word(const struct peer_msg *msg)
 {
@@ -768,6 +713,15 @@ static void reads_wait_for_the_snapshot(void **state)
 
 int main(void)
 {
+    const struct CMUnitTest in_parts[] = {
+        cmocka_unit_test(a_member_that_needs_trimmed_entries_gets_a_snapshot),
+        cmocka_unit_test(lost_pieces_are_sent_again),
+        cmocka_unit_test(pieces_come_in_any_order_and_twice),
+        cmocka_unit_test(another_leader_starts_the_transfer_again),
+        cmocka_unit_test(a_transfer_continues_when_the_link_is_up_again),
+        cmocka_unit_test(the_next_leader_sends_its_own_snapshot_at_once),
+        cmocka_unit_test(clients_of_the_receiver_are_answered),
+    };
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_member_that_needs_trimmed_entries_gets_a_snapshot),
         cmocka_unit_test(lost_pieces_are_sent_again),
@@ -794,5 +748,8 @@ int main(void)
         cmocka_unit_test(reads_wait_for_the_snapshot),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+
+    part_bytes = PART_BYTES;
+    return failed + cmocka_run_group_tests(in_parts, NULL, NULL);
 }

@@ -1,0 +1,155 @@
+/* Opens the new rows, frees the keys of the old state, and reads the rows into a new state.
+ *
+ * The old rows are gone, so there is no way back. Until the end, the old state remains the node's
+ * state, without the keys of the clients (state_shed()). */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/node/internal.h"
+#include "core/state/stream.h"
+
+enum { SHED_KEYS = 16384 }; /* in one turn: a few milliseconds */
+
+bool node_has_keys(const struct node *n)
+{
+    return !state_is_shed(n->state);
+}
+
+void snapshot_load_begin(struct node *n, const struct node_mark *mark)
+{
+    n->load.mark = mark;
+    n->load.due = n->now;
+}
+
+/* Turns free keys faster than pieces bring them, so a second state is still small. */
+void snapshot_load_discard(struct node *n, struct state *state)
+{
+    if (n->load.unneeded || !state || state_shed(state, SHED_KEYS)) {
+        state_free(state);
+    } else {
+        n->load.unneeded = state;
+    }
+}
+
+static void close_reader(struct node *n)
+{
+    if (n->load.reader) {
+        n->outgoing.source.close(n->outgoing.source.arg, n->load.reader);
+        n->load.reader = NULL;
+    }
+}
+
+static void wait_for_source(struct node *n)
+{
+    n->load.due = n->now + n->config.raft.heartbeat_ms;
+}
+
+/* The next start reads the same rows, and says what to do if they are still damaged. */
+static void fail(struct node *n)
+{
+    char why[NODE_FATAL_SIZE];
+
+    (void)snprintf(why, sizeof why,
+                   "the snapshot as of entry %" PRIu64 " was written to disk, but cannot be read "
+                   "back: check the disk, and start raftd again",
+                   n->load.mark->at.index);
+    output_fail(n, -RD_ECORRUPT, why);
+    snapshot_load_close(n);
+}
+
+static void open_reader(struct node *n)
+{
+    struct snapshot_load *l = &n->load;
+    struct node_mark found = {0};
+
+    l->reader = n->outgoing.source.open(n->outgoing.source.arg, n->config.raft.id, &found);
+    raft_point_done(&found.at); /* the digest shows whether these are the right rows */
+    if (l->reader) {
+        l->state = state_new();
+    } else {
+        wait_for_source(n);
+    }
+}
+
+static int load_row(void *state, const void *key, size_t key_size, const void *value,
+                    size_t value_size)
+{
+    return state_load_row(state, key, key_size, value, value_size);
+}
+
+static void read_piece(struct node *n)
+{
+    struct snapshot_load *l = &n->load;
+    const struct node_mark *mark = l->mark;
+    struct buf *piece = &n->scratch;
+
+    piece->size = 0;
+    const int more = n->outgoing.source.read(n->outgoing.source.arg, l->reader,
+                                             n->config.piece_bytes_max, piece);
+    if (more == -RD_ENOT_READY) { /* the source has closed these rows: begin again */
+        close_reader(n);
+        snapshot_load_discard(n, l->state);
+        l->state = NULL;
+        wait_for_source(n);
+    } else if (more < 0 ||
+               (piece->size > 0 && stream_each_row(piece->data, piece->size, load_row, l->state)) ||
+               (more == 0 && state_load_done(l->state, mark->at.index, mark->at.term,
+                                             mark->revision, mark->digest))) {
+        fail(n);
+    } else if (more == 0) {
+        close_reader(n);
+        l->is_complete = true;
+    } else if (piece->size == 0) {
+        l->due = UINT64_MAX;
+    }
+}
+
+void snapshot_load_turn(struct node *n)
+{
+    struct snapshot_load *l = &n->load;
+
+    if (l->unneeded) {
+        struct state *unneeded = l->unneeded;
+
+        l->unneeded = NULL;
+        snapshot_load_discard(n, unneeded);
+    }
+    if (!l->mark || l->unneeded || !n->outgoing.source.open || (!l->reader && n->now < l->due)) {
+        return;
+    }
+    l->due = n->now;
+    if (!l->reader) {
+        open_reader(n);
+    } else if (state_shed(n->state, SHED_KEYS)) {
+        read_piece(n);
+    }
+}
+
+struct state *snapshot_load_take(struct node *n)
+{
+    struct state *state = n->load.is_complete ? n->load.state : NULL;
+
+    if (state) {
+        n->load = (struct snapshot_load){.unneeded = n->load.unneeded};
+    }
+    return state;
+}
+
+mono_ms snapshot_load_deadline(const struct node *n)
+{
+    return n->load.unneeded                          ? n->now
+           : n->load.mark && n->outgoing.source.open ? n->load.due
+                                                     : UINT64_MAX;
+}
+
+void snapshot_load_close(struct node *n)
+{
+    close_reader(n);
+    n->load.mark = NULL;
+}
+
+void snapshot_load_free(struct node *n)
+{
+    state_free(n->load.state);
+    state_free(n->load.unneeded);
+}

@@ -1,0 +1,96 @@
+#include "store/staging.h"
+
+#include <string.h>
+
+#include "store/mapped.h"
+#include "store/record.h"
+
+/* LMDB 0.9 (mdb.c) keeps the root and the counts of each named database in a record of the unnamed one,
+ * and marks that record with this flag. */
+enum { DATABASE_SIZE = 48, NODE_DATABASE = 0x02 };
+
+struct database {
+    char name[16];
+    uint8_t record[DATABASE_SIZE];
+};
+
+static int get_database(const struct store_env *env, MDB_txn *txn, struct database *d)
+{
+    MDB_val value;
+    const int rc = store_env_get(env, txn, d->name, &value);
+
+    if (rc != 0 || value.mv_size != sizeof d->record) {
+        return rc ? rc : MDB_INCOMPATIBLE;
+    }
+    memcpy(d->record, value.mv_data, sizeof d->record);
+    return 0;
+}
+
+static int put_database(MDB_cursor *named, char *name, uint8_t record[DATABASE_SIZE])
+{
+    return mdb_cursor_put(named, &(MDB_val){strlen(name), name}, &(MDB_val){DATABASE_SIZE, record},
+                          NODE_DATABASE);
+}
+
+/* LMDB cannot rename a database, and a copy would need all rows in one transaction. So this writes the
+ * two records as LMDB's own commit does. The handles stay valid, because each transaction reads the
+ * record of a database when it first uses it. */
+int store_staging_swap(const struct store_env *env, MDB_txn *txn)
+{
+    struct database rows = {.name = STORE_NAME_ROWS}, staged = {.name = STORE_NAME_STAGED};
+    MDB_cursor *named;
+    int rc = get_database(env, txn, &rows);
+
+    rc = rc ? rc : get_database(env, txn, &staged);
+    rc = rc ? rc : mdb_cursor_open(txn, env->named, &named);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = put_database(named, rows.name, staged.record);
+    rc = rc ? rc : put_database(named, staged.name, rows.record);
+    mdb_cursor_close(named);
+    return rc;
+}
+
+/* Deletes rows from the first one on, until no large value is left. `reader` follows in a read-only
+ * transaction, because only that can tell which pages to unmap. */
+static int delete_large_values(MDB_txn *txn, MDB_dbi dbi, MDB_cursor *reader)
+{
+    struct store_mapped mapped = {0};
+    MDB_cursor *cursor;
+    MDB_stat stat;
+    MDB_val key, value;
+    int rc = mdb_cursor_open(txn, dbi, &cursor);
+
+    if (rc != 0) {
+        return rc;
+    }
+    while (rc == 0 && (rc = mdb_stat(txn, dbi, &stat)) == 0 && stat.ms_overflow_pages > 0) {
+        if (mdb_cursor_get(reader, &key, &value, MDB_NEXT) == 0) {
+            store_mapped_add(&mapped, value);
+        }
+        rc = mdb_cursor_get(cursor, &key, &value, MDB_FIRST);
+        rc = rc ? rc : mdb_cursor_del(cursor, 0);
+    }
+    mdb_cursor_close(cursor);
+    return rc;
+}
+
+/* Without large values, mdb_drop() reads only the branch pages. With them it would map most of the file. */
+int store_staging_empty(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_dbi committed)
+{
+    MDB_txn *reading;
+    MDB_cursor *reader;
+    int rc = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &reading);
+
+    if (rc != 0) {
+        return rc;
+    }
+    rc = mdb_cursor_open(reading, committed, &reader);
+    if (rc == 0) {
+        rc = delete_large_values(txn, dbi, reader);
+        mdb_cursor_close(reader);
+    }
+    mdb_txn_abort(reading);
+    return rc ? rc : mdb_drop(txn, dbi, 0);
+}
