@@ -37,7 +37,7 @@ static enum value_kind kind_of(const char *placeholder)
                  {"[FILE]", VALUE_FILE},
                  {"ID", VALUE_MEMBER},
                  {"MEMBER", VALUE_MEMBER},
-                 {"OLD [NEW] HOST[:PORT]", VALUE_MEMBER},
+                 {"OLD [NEW] HOST[:PORT]|LEARNER", VALUE_MEMBER},
                  {"[LEVEL]", VALUE_CLUSTER_LEVEL}};
 
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
