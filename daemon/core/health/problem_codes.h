@@ -107,7 +107,7 @@
       "A voter is down, and a learner that has caught up could replace it.", \
       "If NAME will not return soon, run raftctl replace-server {NAME} LEARNER.") \
     X(PROMOTION_PENDING, "promotion_pending", MEMBER, WARNING, 5, 0, \
-      "A learner was chosen to replace a voter, but does not vote yet.", \
+      "A learner is to become a voter, for example in the place of a dead one, but does not vote yet.", \
       "Run raftctl promote {NAME}, which says what prevents the promotion. If NAME is lost, run raftctl demote {NAME}, and promote another learner.") \
     X(LIMIT_REACHED, "limit_reached", MEMBER, WARNING, 0, 0, \
       "In the last minute, a member has refused clients because of a limit.", \

@@ -2,8 +2,10 @@
 import pytest
 import spare_rounds
 from harness import CALM, wait_until
+from inject import hung
 from lock_jobs import holding
-from problems import await_problem
+from needs import needs_strace
+from problems import await_end, await_problem
 
 AFTER = "cluster.replace_voter_after"
 
@@ -35,3 +37,19 @@ def test_a_frozen_voter_is_replaced_and_told_how_to_return(make_cluster, start):
     assert "cluster.replace_voter_after" in await_problem(leader, "settings_differ")["summary"]
     wait_until(lambda: f"raftctl promote n{voter.id}" in leader.run("status", text=True).stdout, 30, "status says so")
     holding(start(voter))  # a learner can hold a lock, so no swap takes a standby from one
+
+
+@needs_strace
+@pytest.mark.slow
+@pytest.mark.problem("promotion_pending")
+def test_a_learner_that_cannot_take_its_vote_is_a_warning(make_cluster):
+    """No test can stop a spare between the two entries of a swap, so two additions make the same membership."""
+    cluster = make_cluster(2, options=CALM).formed()
+    leader, chosen, other = cluster.leader(), cluster.add_node(), cluster.add_node()
+    with hung(chosen):
+        leader.ok("add-server", chosen.id, chosen.address, "--no-wait", timeout="30s")
+        leader.ok("add-server", other.id, other.address, "--learner", timeout="30s")
+        assert f"raftctl promote n{chosen.id}" in await_problem(leader, "promotion_pending", f"n{chosen.id}")["advice"]
+        assert leader.ctl("promote", f"n{chosen.id}", timeout="30s").error in ("not_caught_up", "unreachable")
+    await_end(leader, "promotion_pending")
+    assert cluster.roles(leader)[chosen.id] == "voter"

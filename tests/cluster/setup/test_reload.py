@@ -20,6 +20,7 @@ OTHER = {
     "node.id": 7, "node.name": "other", "node.data_dir": "/var/lib/other", "node.listen": "127.0.0.1:17400",
     "node.advertise": "127.0.0.1:17401", "node.uri": "amqp://other", "cluster.name": "other",
     "node.priority": 200, "cluster.applications": "billing", "node.site": "east", "cluster.locks": "db",
+    "cluster.replace_voter_after": "1m",
     "cluster.member": "1@{address}", "raft.heartbeat_interval": "90ms", "raft.election_timeout": "6s",
     "raft.shutdown_transfer_timeout": "4s", "storage.map_size": "2G", "storage.log_keep_entries": 7,
     "storage.log_keep_bytes": "1M", "storage.stall_timeout": "9s", "storage.state_max_bytes": "1M",
@@ -80,7 +81,7 @@ def test_every_option(node):
     works, too. Keys that need a restart change nothing."""
     taken = {"node.uri", "raft.shutdown_transfer_timeout", "storage.stall_timeout", "log.level", "tls.cert", "tls.key",
              "tls.ca", "tls.optional", "api.lease_cgroup", "cluster.applications", "node.priority",
-             "node.site", "cluster.locks", "node.open"}
+             "node.site", "cluster.locks", "cluster.replace_voter_after", "node.open"}
     of_access = re.compile(r"listen|https|show_locks|api\.(allow|open|users|client_ca)|admin\.(mode|group)")
     follows = {"node.listen": {"node.advertise"}, "api.client_ca": {"http.show_locks"},
                "api.users": {"http.show_locks"}}
