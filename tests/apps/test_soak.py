@@ -267,7 +267,7 @@ def test_nothing_runs_with_the_program_of_an_earlier_build(tree):
     assert not tree.lines("calls")
 
     (tree.root / "broken").unlink()
-    assert ending(tree.run("--continue", rules=["build-sim: 1"])) == (1, "0 passed, 7 failed, 0 skipped")
+    assert ending(tree.run("--continue", rules=["build-sim: 1"])) == (1, "0 passed, 8 failed, 0 skipped")
     assert tree.lines("calls") == ["build-sim"]
 
 
@@ -275,10 +275,10 @@ def test_the_pieces_add_up_to_the_sizes(tree):
     listed = tree.run("--list", "--rounds", "0", "--seeds", "2001", "--fuzz", "250", "--seed", "2").stdout
     new = ["3000000..3000999", "3001000..3001999", "3002000..3002000"]
     truth = ["3000000..3000499"]
-    assert re.findall(r"--seeds (\S+)", listed) == ["1..1000", "1001..2000", "2001..2001", *new * 4, *truth]
+    assert re.findall(r"--seeds (\S+)", listed) == ["1..1000", "1001..2000", "2001..2001", *new * 5, *truth]
     assert re.findall(r"--seeds (\S+) --truth", listed) == truth
     assert re.findall(r"--seeds (\S+) --dense", listed) == re.findall(r"--seeds (\S+) --planned", listed) == new
-    assert re.findall(r"--seeds (\S+) --rollouts", listed) == new
+    assert re.findall(r"--seeds (\S+) --rollouts", listed) == re.findall(r"--seeds (\S+) --swaps", listed) == new
     assert re.findall(r"--target (\w) --seconds (\d+)", listed) == [
         ("a", "200"), ("a", "50"), ("b", "200"), ("b", "50")]
     assert not tree.lines("calls") and not (tree.root / "build").exists()

@@ -21,6 +21,7 @@ def test_each_killed_voter_returns_as_the_spare(make_cluster):
     assert "by replace_voter_after on n" in spare.run("history", "--all", text=True).stdout
 
 
+@pytest.mark.smoke
 @pytest.mark.slow
 def test_a_frozen_voter_is_replaced_and_told_how_to_return(make_cluster, start):
     cluster = make_cluster(3, options={**CALM, AFTER: "1s"}).formed()

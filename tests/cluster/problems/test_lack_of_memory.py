@@ -37,6 +37,7 @@ def test_data_near_the_limit_of_the_control_group(make_cluster, tmp_path, file, 
     await_end(node, "memory_low")
 
 
+@pytest.mark.smoke
 @pytest.mark.problem("snapshot_interrupted")
 def test_a_voter_that_dies_during_each_snapshot(make_cluster):
     cluster = make_cluster(3, api=True, options=SHORT)

@@ -43,6 +43,7 @@ def kill_in_snapshot(leader, learner, call, number):
     leader.stop()
 
 
+@pytest.mark.smoke
 @pytest.mark.slow
 @needs_strace
 def test_a_kill_at_each_step(make_cluster):

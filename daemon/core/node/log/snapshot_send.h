@@ -54,6 +54,7 @@ void snapshot_send_restarted(struct node *n, const struct peer_hello *last);
 /* entries after this one are needed by receivers of snapshots */
 raft_index snapshot_send_needed(const struct node *n);
 mono_ms snapshot_send_deadline(const struct node *n);
-void snapshot_send_free(struct node *n);
+void snapshot_send_stop(struct node *n); /* ends all transfers */
+void snapshot_send_free(struct node *n); /* after that */
 
 #endif
