@@ -8,6 +8,24 @@ from proxy import behind_proxies
 from views import SHORT, installed
 
 
+@pytest.fixture(name="proxied")
+def _proxied(make_cluster):
+    """Three members, and the proxy in front of each one."""
+    cluster = make_cluster(3, options=SHORT)
+    proxies = behind_proxies(cluster)
+    try:
+        yield cluster.formed(), proxies
+    finally:
+        cluster.shut_down()
+        for proxy in proxies.values():
+            proxy.close()
+
+
+def fill_with_large_rows(node):
+    for i in range(16):
+        assert node.ctl("put", f"large/{i}", "-", stdin=b"v" * 1000000).code == 0
+
+
 def fill(node, value_bytes):
     """Write a thousand keys that stay."""
     bench(node, "--clients", "8", "--size", value_bytes, "--duration", "100ms", "--keep")
@@ -89,23 +107,26 @@ def test_several_receivers_at_once(make_cluster):
 
 
 @pytest.mark.slow
-def test_killed_while_it_receives(make_cluster):
+def test_killed_while_it_receives(proxied):
     """A receiver is killed again and again during a snapshot. In the end it has the right data."""
-    cluster = make_cluster(3, options=SHORT).formed()
+    cluster, proxies = proxied
     leader = cluster.leader()
     victim, other = cluster.others(leader)
-    fill(leader, "32768")
-    for _ in range(5):
-        leave_behind(victim, [leader, other])
-        start_until_sent(victim, [leader, other])
-    states = cluster.settled(seconds=30)
-    assert len({s["digest"]["value"] for s in states}) == 1
-    assert installed(victim) > 0
+    fill_with_large_rows(leader)
 
-    def told():
-        return leader.log_text() + other.log_text()
-    assert "a snapshot ended before the receiver had all of it" in told()
-    wait_until(lambda: "the receiver has installed the snapshot" in told(), 10, "the end of the snapshot is logged")
+    def logged(text):
+        return (leader.log_text() + other.log_text()).count(text)
+    leave_behind(victim, [leader, other])
+    proxies[victim.id].mbit = 1  # so the snapshot would take two minutes
+    for kills in range(3):
+        start_until_sent(victim, [leader, other])
+        victim.kill()
+        wait_until(lambda: logged("a snapshot ended before the receiver had all of it") > kills, 30, "it is logged")
+    proxies[victim.id].mbit = None
+    victim.start()
+    wait_until(lambda: logged("the receiver has installed the snapshot"), 60, "the end of the snapshot is logged")
+    assert len({s["digest"]["value"] for s in cluster.settled(seconds=30)}) == 1
+    assert installed(victim) > 0
     victim.stop()
     assert other.ok("check", "--data-dir", str(victim.data))["ok"]
 
@@ -127,30 +148,21 @@ def test_paused_while_it_receives(make_cluster):
 
 
 @pytest.mark.slow
-def test_large_rows_over_a_slow_link(make_cluster):
+def test_large_rows_over_a_slow_link(proxied):
     """Each row takes half a second, and the leader's other messages wait behind it."""
-    cluster = make_cluster(3, options=SHORT)
-    proxies = behind_proxies(cluster)
-    try:
-        cluster.formed()
-        leader = cluster.leader()
-        victim, other = cluster.others(leader)
-        value = b"v" * 1000000
-        for i in range(16):
-            assert leader.ctl("put", f"large/{i}", "-", stdin=value).code == 0
-        leave_behind(victim, [leader, other])
-        marks = [n.log_mark() for n in (leader, other)]
-        proxies[victim.id].mbit = 20
-        victim.start()
-        wait_until(lambda: installed(victim), 60, "the snapshot is installed")
-        told = "".join(n.logged_since(m) for n, m in zip((leader, other), marks))
-        assert told.count("sending a snapshot") == 1, told
-        proxies[victim.id].mbit = None
-        assert len({s["digest"]["value"] for s in cluster.settled(seconds=30)}) == 1
-    finally:
-        cluster.shut_down()
-        for proxy in proxies.values():
-            proxy.close()
+    cluster, proxies = proxied
+    leader = cluster.leader()
+    victim, other = cluster.others(leader)
+    fill_with_large_rows(leader)
+    leave_behind(victim, [leader, other])
+    marks = [n.log_mark() for n in (leader, other)]
+    proxies[victim.id].mbit = 20
+    victim.start()
+    wait_until(lambda: installed(victim), 60, "the snapshot is installed")
+    told = "".join(n.logged_since(m) for n, m in zip((leader, other), marks))
+    assert told.count("sending a snapshot") == 1, told
+    proxies[victim.id].mbit = None
+    assert len({s["digest"]["value"] for s in cluster.settled(seconds=30)}) == 1
 
 
 def test_stopped_while_it_sends(make_cluster):
