@@ -217,6 +217,12 @@ def processes(job):
     return [command.pid for command in commands] + helpers
 
 
+def on_sigterm(action, ready=":"):
+    """A shell script that runs `ready`, waits for SIGTERM, and then runs `action`. It kills its `sleep` itself, because
+    a child that the shell has just forked still has the trap's handler, and so loses the signal."""
+    return f"trap 'kill -9 $! 2>&-; {action}' TERM; {ready}; sleep 1d & wait"
+
+
 def run(node, *command, options=(), **rest):
     with Exec(node, *command, options=options, **rest) as job:
         status = job.wait()

@@ -2,7 +2,7 @@
 import json
 
 import pytest
-from exec_jobs import LOST
+from exec_jobs import LOST, on_sigterm
 from gateway import Client, b64
 from harness import AFTER_WRITES, CALM, wait_until
 from lock_jobs import holding, waiting
@@ -10,7 +10,7 @@ from lock_jobs import holding, waiting
 
 @pytest.mark.smoke
 def test_the_holder_has_its_grace_and_ends_before_the_next_one(node, start):
-    stops_slowly = f"trap 'sleep 0.5; touch {node.dir}/stopped; exit' TERM; touch {node.dir}/runs; sleep 1d & wait"
+    stops_slowly = on_sigterm(f"sleep 0.5; touch {node.dir}/stopped; exit", f"touch {node.dir}/runs")
     first = holding(start(node, command=("sh", "-c", stops_slowly)))
     second = waiting(start(node, command=("sh", "-c", f"test -e {node.dir}/stopped && exec sleep 1d")))
     wait_until((node.dir / "runs").exists, 10, "the trap is set")

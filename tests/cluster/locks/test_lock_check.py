@@ -3,7 +3,7 @@ import os
 import signal
 
 import pytest
-from exec_jobs import FAILED, LOST, Exec, comm, processes
+from exec_jobs import FAILED, LOST, Exec, comm, on_sigterm, processes
 from harness import wait_until
 from lock_jobs import LONG, holding, leases, run, waiting
 
@@ -66,7 +66,7 @@ def test_a_program_that_ends_is_not_checked(node, start, tmp_path):
     go = tmp_path / "go"
     os.mkfifo(go)
     job = holding(start(node, *LONG, *PATIENT, *AT_ONCE, "--check", "exec sleep 1d",
-                        command=("sh", "-c", f"trap 'read x < {go}; exit 3' TERM; sleep 1d & wait")), 3)
+                        command=("sh", "-c", on_sigterm(f"read x < {go}; exit 3"))), 3)
     pid = checker(job)
     job.signal(signal.SIGTERM)
     wait_until(lambda: pid not in processes(job), 10, "the checks have ended")

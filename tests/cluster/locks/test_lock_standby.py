@@ -4,7 +4,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from exec_jobs import FAILED, LOST, processes
+from exec_jobs import FAILED, LOST, on_sigterm, processes
 from harness import CALM, SLOWDOWN, wait_until
 from lock_jobs import until_file
 from maintenance import Command
@@ -73,7 +73,7 @@ def test_a_last_resort_holds_until_another_host_passes(site):
 def test_a_chosen_host_whose_check_fails_during_the_move_never_starts(site):
     runs, go = site.cluster.dir / "runs", site.cluster.dir / "go"
     slow_stop = f"touch {site.cluster.dir}/broken2; {until_file(go)}; exit"
-    program = f"trap '{slow_stop}' TERM; touch {runs}; sleep 1d & wait"
+    program = on_sigterm(slow_stop, f"touch {runs}")
     site.start(1, *ADDRESS, "--grace", "30s", command=("sh", "-c", program))
     wait_until(runs.exists, 30, "the holder's program runs")
     chosen = checked(site, 2)

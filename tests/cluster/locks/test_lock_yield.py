@@ -4,7 +4,7 @@ import subprocess
 import time
 
 import pytest
-from exec_jobs import LOST
+from exec_jobs import LOST, on_sigterm
 from harness import CALM, SLOWDOWN, wait_until
 from lock_jobs import LONG, holding, leases, waiting
 
@@ -14,7 +14,7 @@ SHORT = ("--ttl", "3s", "--grace", "1h")
 def slow_to_stop(go):
     """It says `stopping` at SIGTERM, and ends when a line is written to the FIFO."""
     os.mkfifo(go)
-    return "sh", "-c", f"trap 'echo stopping >&2; read x < {go}; exit' TERM; sleep 1d & wait"
+    return "sh", "-c", on_sigterm(f"echo stopping >&2; read x < {go}; exit")
 
 
 def test_the_grace_may_be_longer_than_the_ttl(make_cluster, start, tmp_path):

@@ -6,7 +6,7 @@ import signal
 import subprocess
 
 import pytest
-from exec_jobs import Scanner
+from exec_jobs import Scanner, on_sigterm
 from harness import AFTER_WRITES, BUILD, CALM, RAFTCTL, as_nobody, wait_until
 from lock_jobs import until_file
 from maintenance import (KEY, USUAL_PROOF, Command, add_check, boot, holder, is_drained, is_untouched, line, maintain,
@@ -366,7 +366,7 @@ def test_a_killed_command_is_repeated(trio, serve, tmp_path, step):
     one, two, _ = trio
     go = tmp_path / "go"
     stop = until_file(go) if step == "its holder is stopping" else ":"
-    serve(one, two, script=f"trap '{stop}; exit' TERM; sleep 1d & wait")
+    serve(one, two, script=on_sigterm(f"{stop}; exit"))
     work = until_file(go) if step == "running sh" else ":"
     words = ("--check", f"test -e {go}", "--", "sh", "-c", work)
     maintain(one, *words).says(step).kill()
@@ -422,7 +422,7 @@ def test_a_signal_during_the_check_says_what_stays(node, tmp_path):
 
 
 def test_a_signal_during_the_moves_changes_nothing(trio, serve, tmp_path):
-    serve(*trio, script=f"trap '{until_file(tmp_path / 'go')}; exit' TERM; sleep 1d & wait")
+    serve(*trio, script=on_sigterm(f"{until_file(tmp_path / 'go')}; exit"))
     command = maintain(trio[1], "--reboot").says("its holder is stopping")
     command.process.terminate()
     command.ends(-signal.SIGTERM, "interrupted")

@@ -6,7 +6,7 @@ import signal
 import time
 
 import pytest
-from exec_jobs import LOST, Exec, told_of
+from exec_jobs import LOST, Exec, on_sigterm, told_of
 from gateway import Client
 from harness import CALM, RAFTCTL, SLOWDOWN, as_nobody, wait_until
 from lock_jobs import holding, until_file, waiting
@@ -27,7 +27,7 @@ def _stack(make_cluster):
 
 def saves(seconds):
     """A program that needs this time to save its data after SIGTERM."""
-    return "sh", "-c", f"trap 'sleep {seconds}; echo saved >&2; exit' TERM; echo runs >&2; sleep 1d & wait"
+    return "sh", "-c", on_sigterm(f"sleep {seconds}; echo saved >&2; exit", "echo runs >&2")
 
 
 DEAF = "sh", "-c", "trap '' TERM INT; echo runs >&2; exec sleep 1d"
@@ -83,7 +83,7 @@ def test_a_lost_claim_ends_a_planned_stop(node, start):
 
 def test_a_program_behind_a_wrapper_saves_after_sigterm(node, start):
     """The wrapper ends at once. Its child ignores the second SIGTERM, which that end causes."""
-    child = "trap \"trap '' TERM; sleep 3; echo saved >&2; exit\" TERM; echo runs >&2; sleep 1d & wait"
+    child = "sleep 1d & trap \"trap '' TERM; sleep 3; echo saved >&2; exit\" TERM; echo runs >&2; wait"
     job = runs(start(node, *TTL, command=("sh", "-c", 'sh -c "$0"; :', child)))
     job.signal(signal.SIGTERM)
     assert job.wait(20) == 128 + signal.SIGTERM and "saved" in job.err

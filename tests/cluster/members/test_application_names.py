@@ -10,7 +10,7 @@ import sys
 
 import pytest
 from admin_socket import ERRORS, AdminSocket
-from exec_jobs import Exec
+from exec_jobs import Exec, on_sigterm
 from harness import RAFTD, wait_until
 from views import leader_of
 
@@ -78,7 +78,7 @@ def test_exec_says_that_a_job_needs_no_name(node, stack):
     assert warns("--name", "a", "--", "true")
     assert not warns("--name", "a", "--", "false")
     assert not warns("--", "true") and not warns("--name", "a", "--wait-timeout", "9s", "--", "true")
-    job = named(stack, node, "a", "sh", "-c", "trap 'exit 0' TERM; sleep 1d & echo trapped >&2; wait")
+    job = named(stack, node, "a", "sh", "-c", on_sigterm("exit 0", "echo trapped >&2"))
     job.said("trapped")
     job.signal(signal.SIGTERM)
     assert job.wait() == 0 and "--name" not in job.err

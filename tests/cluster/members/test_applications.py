@@ -18,7 +18,7 @@ from proxy import behind_proxies
 from views import all_say, healthy, leader_of, metrics
 
 # It ends when the test says so, and leaves a trace of each phase.
-SLOW = 'trap "touch $0/asked; until [ -e $0/end ]; do sleep 0.05; done; exit 0" TERM; touch $0/runs; sleep 1d & wait'
+SLOW = 'sleep 1d & trap "touch $0/asked; until [ -e $0/end ]; do sleep 0.05; done; exit 0" TERM; touch $0/runs; wait'
 
 
 @pytest.fixture(name="stack")

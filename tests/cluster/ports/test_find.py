@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 from gateway import Client
+from exec_jobs import on_sigterm
 from harness import CALM, RAFTCTL, Conversation, as_nobody, new_network, wait_until
 from lock_jobs import LONG, finish, holding, waiting
 from needs import needs_program
@@ -101,7 +102,7 @@ def test_raftctl_follows_the_holder(make_cluster, start, tmp_path):
 def test_a_holder_that_stops_fails_the_check_and_one_that_starts_passes_it(make_cluster, start):
     node = with_dns(make_cluster(1, options=CALM))[1]
     runs, stops, passes = (node.dir / name for name in ("runs", "stops", "passes"))
-    script = f"trap 'until test -e {stops}; do sleep 0.05; done; exit' TERM; touch {runs}; sleep 1d & wait"
+    script = on_sigterm(f"until test -e {stops}; do sleep 0.05; done; exit", f"touch {runs}")
     start(node, *LONG, "--value", "10.0.0.1", command=("sh", "-c", script))
     wait_until(runs.exists, 30, "the trap is set")
     waiting(start(node, *LONG, "--value", "10.0.0.2", "--check", f"test -e {passes}"))
