@@ -335,6 +335,7 @@ static void run_change(struct golden *g, const struct words *w)
 
     c.auto_promote = has_word(w, "auto");
     c.force = has_word(w, "force");
+    c.successor = (raft_id)number_of(w, "successor", 0);
     c.trial = value_of(w, "trial") ? number(value_of(w, "trial")) : 0;
     c.store = has_word(w, "invited") ? membership_invited : c.store;
     golden_step(g, running(g, w->word[1])->id, &e);

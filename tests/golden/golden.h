@@ -27,6 +27,7 @@
  *   gone ID PEER                a hint that the process of this peer has ended
  *   propose ID TEXT [PADDING]   read ID TOKEN
  *   change ID add|take-up|promote|demote|remove ID [auto] [invited] [force] [trial=INDEX]
+ *                               [successor=ID]
  *   told ID PEER ok|low|stalled  what it knows of the disk of PEER
  *   transfer ID TARGET|best [among=ID] [asker=ID] [patience=MS] [grace=MS]
  *   host ID PEER [applications=N] [drained=1] [failed=MS]   what it knows of the host of PEER

@@ -48,6 +48,7 @@ foreach script : [
   'rule-an-invitation',
   'rule-auto-promote',
   'rule-auto-promote-by-the-next-leader',
+  'rule-demote-for-a-successor',
   'rule-catch-up-rounds',
   'rule-change-pending',
   'rule-change-rolled-back',
