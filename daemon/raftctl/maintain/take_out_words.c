@@ -352,7 +352,8 @@ void take_out_warn_of_authority(struct take_out *t)
 
 void take_out_warn_of_interruption(struct take_out *t)
 {
-    warn(t, json_sprintf("interrupted: %s stays a member, and takes locks again", leaver(t).text));
+    warn(t, json_sprintf("interrupted: %s stays a member, and takes locks again%s", leaver(t).text,
+                         t->req.replaces ? ". Repeat this command to finish the replacement" : ""));
 }
 
 /* ---- The other ends ---- */
@@ -369,12 +370,12 @@ static void refuse_newcomer(struct take_out *t)
                        t->req.address, m->member);
         return;
     }
-    (void)ctl_fail(&t->error, -RD_EALREADY_MEMBER,
-                   "the node at %s has the id of a %s, %" PRIu32
-                   " (%s): check the address. If an earlier try has added it, finish with "
-                   "raftctl remove-server %" PRIu32,
-                   t->req.address, found->is_voter ? "voter" : "learner", m->newcomer,
-                   found->name ? found->name : "-", m->member);
+    (void)ctl_fail(
+        &t->error, -RD_EALREADY_MEMBER,
+        "%s at %s is a %s already, so nothing was changed. Name a learner or a new node. "
+        "To only remove the old member, run raftctl remove-server %" PRIu32,
+        human_node_text(found->id, found->name).text, t->req.address,
+        found->is_voter ? "voter" : "learner", m->member);
 }
 
 static void refuse_outage(struct take_out *t)

@@ -25,8 +25,8 @@ struct takeover_facts {
  * concern the member come first. */
 static inline enum voter_verdict takeover_obstacle(struct takeover_facts f)
 {
-    return f.is_learner         ? VOTER_LEARNER
-           : f.is_silent        ? VOTER_SILENT
+    return f.is_silent          ? VOTER_SILENT
+           : f.is_learner       ? VOTER_LEARNER
            : f.cannot_write     ? VOTER_UNABLE
            : f.is_drained       ? VOTER_DRAINED
            : f.is_full          ? VOTER_LOW_SPACE
