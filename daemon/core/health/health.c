@@ -245,6 +245,7 @@ static void find_silent(const struct health_member *m, struct problem_list *list
         problem_add(list, &draft, "%s cannot take part: %s", label_of(m).text, m->refusal);
         return;
     }
+    draft.advice = m->silence_advice[0] ? m->silence_advice : NULL;
     problem_add(list, &draft, "%s %s%s%s", label_of(m).text,
                 is_timed ? "has not answered for " : "does not answer",
                 is_timed ? human_duration_text(m->silent_ms).text : "",

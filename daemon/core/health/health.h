@@ -39,6 +39,8 @@ struct health_member {
     const char *no_return; /* why its links would not come back after a break; NULL: they would */
     bool has_bad_files;    /* that problem explains the state of its disk */
     uint32_t lacks;        /* a bit for each of the members to which it has long had no link */
+    /* What to do if it does not answer. Empty for the usual advice. */
+    char silence_advice[PROBLEM_ADVICE_SIZE];
 };
 
 struct health_facts { /* text may be NULL or "" */

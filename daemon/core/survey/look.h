@@ -83,6 +83,9 @@ void locks_find(const struct look *l);
 void locks_put_names(const struct look *l, struct buf *out);
 void jobs_find(const struct look *l);
 void quorum_find(const struct look *l);
+/* Sets the advice for each silent voter that a learner could replace, because the usual advice
+ * would remove that voter. `members` has an element for each member, in the order of the poll. */
+void quorum_advise_on_silence(const struct look *l, struct health_member *members);
 
 /* These two fill in the context of the list, before any problem is added. */
 void planned_begin_look(const struct look *l);

@@ -138,6 +138,9 @@ void members_facts(const struct look *l, struct health_member *members, struct h
             out->unable++;
         }
     }
+    if (out->members_count && now->by) {
+        quorum_advise_on_silence(l, members);
+    }
 }
 
 /* A difference does not change the verdict: a script that changes a setting on one member after

@@ -1,6 +1,7 @@
 /* The problems of the quorum that no failure shows yet: a site that it cannot lose, a voter that
  * drops out, a dead voter that a learner could replace, a promotion that is overdue, and members that `recover` has removed. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "core/health/sites.h"
@@ -53,11 +54,57 @@ static void put_argument(const struct look *l, raft_id id, struct buf *out)
     const bool begins_with_letter = (name[0] | 0x20) >= 'a' && (name[0] | 0x20) <= 'z';
 
     if (begins_with_letter && application_is_name(name, strlen(name)) &&
-        !name[strcspn(name, ":\\")] && node_member_named(l->node, name) == id) {
+        !name[strcspn(name, ":\\")] && !strstr(name, "NAME") &&
+        node_member_named(l->node, name) == id) {
         buf_put_str(out, name);
     } else {
         buf_printf(out, "%" PRIu32, id);
     }
+}
+
+static void put_replacement(const struct look *l, raft_id voter, raft_id learner, struct buf *out)
+{
+    buf_put_str(out, "run raftctl replace-server ");
+    put_argument(l, voter, out);
+    buf_put_u8(out, ' ');
+    put_argument(l, learner, out);
+    buf_put_u8(out, '.');
+}
+
+void quorum_advise_on_silence(const struct look *l, struct health_member *members)
+{
+    const uint64_t after_ms = node_replace_after(l->node);
+    struct buf advice = BUF_INIT;
+    uint32_t taken = 0;
+
+    MEMBER_EACH (m, l) {
+        if (m->answers || m->role != RAFT_VOTER || m->id == l->list->context.maintained) {
+            continue;
+        }
+        const struct node_spare spare = node_spare_for(l->node, l->members, m->id, &taken);
+
+        if (!spare.id) {
+            continue;
+        }
+        advice.size = 0;
+        buf_put_str(&advice, "Start raftd on NAME, or repair the network. ");
+        if (after_ms && !spare.obstacle) {
+            buf_put_str(&advice, "Otherwise the learner ");
+            put_argument(l, spare.id, &advice);
+            buf_printf(&advice, " takes its vote after %s", human_duration_text(after_ms).text);
+            if (after_ms < NODE_REBOOT_MS) {
+                buf_printf(&advice, ", or after %s if no leader has seen it fail",
+                           human_duration_text(NODE_REBOOT_MS).text);
+            }
+            buf_put_u8(&advice, '.');
+        } else {
+            buf_put_str(&advice, "If that host is lost for good, ");
+            put_replacement(l, m->id, spare.id, &advice);
+        }
+        (void)snprintf(members[m - l->members->members].silence_advice, PROBLEM_ADVICE_SIZE, "%s",
+                       buf_str(&advice));
+    }
+    buf_done(&advice);
 }
 
 static void add_replacement(const struct look *l, raft_id voter, struct node_spare spare)
@@ -67,11 +114,9 @@ static void add_replacement(const struct look *l, raft_id voter, struct node_spa
     struct problem_draft draft = look_draft_on(l, PROBLEM_LEARNER_CAN_VOTE, voter);
     struct buf advice = BUF_INIT;
 
-    buf_put_str(&advice, "If that voter will not return soon, run raftctl replace-server ");
-    put_argument(l, voter, &advice);
-    buf_put_u8(&advice, ' ');
-    put_argument(l, learner, &advice);
-    buf_put_u8(&advice, '.');
+    buf_put_str(&advice, is_blocked ? "Remove that obstacle. Or, to accept it, "
+                                    : "If that voter will not return soon, ");
+    put_replacement(l, voter, learner, &advice);
     draft.advice = buf_str(&advice);
     problem_add(l->list, &draft, "%s is down, and the learner %s could vote in its place%s%s",
                 node_label(l->node, voter).text, node_label(l->node, learner).text,

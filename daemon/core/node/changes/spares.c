@@ -2,11 +2,8 @@
 #include "core/health/sites.h"
 #include "core/node/internal.h"
 
-enum {
-    REBOOT_MS = 300000, /* a voter that has stopped cleanly gets at least this long to return */
-    RECONNECT_MS =
-        4000, /* after a time without a quorum, all running members have connected by then */
-};
+/* After a time without a quorum, all running members have connected again within this time. */
+enum { RECONNECT_MS = 4000 };
 
 #define MEMBER_EACH(m, health)                                                                     \
     for (const struct node_member_health *(m) = (health)->members;                                 \
@@ -34,7 +31,7 @@ bool node_voter_is_down(const struct node *n, const struct node_member_health *m
     const bool has_failed = node_dropped_ms_ago(n, m->id) <= m->silent_ms;
 
     return m->role == RAFT_VOTER && m->silent_ms >= after_ms &&
-           (has_failed || m->silent_ms >= REBOOT_MS) && !is_in_maintenance(n, m->id);
+           (has_failed || m->silent_ms >= NODE_REBOOT_MS) && !is_in_maintenance(n, m->id);
 }
 
 /* Returns true if the silent voter probably runs, and only the leader cannot reach it. The links to a
@@ -124,10 +121,11 @@ static const char *obstacle_of(const struct node *n, const struct node_health *h
     const struct peer_host old = node_member_host(n, voter), own = node_member_host(n, learner);
 
     if (!own.is_told || own.is_drained) {
-        return own.is_told ? "is drained" : "has not reported yet";
+        return own.is_told ? "is drained (raftctl undrain there ends that)"
+                           : "has not reported yet";
     }
     if (lacks_application(n, voter, learner)) {
-        return "lacks an application of that voter";
+        return "lacks an application of that voter (starting it there is enough)";
     }
     if (peer_host_priority(own) == 0 && peer_host_priority(old) != 0) {
         return "has the priority 0";

@@ -152,6 +152,30 @@ static void a_warning_stands_until_the_chosen_learner_votes(void **state)
     rig_done(&g);
 }
 
+static void the_advice_for_a_silent_voter_names_the_learner(void **state)
+{
+    (void)state;
+    struct rig g;
+
+    grow_with_learners(&g, 3, 1);
+    rig_kill(&g, 3);
+    rig_run(&g, 3000);
+    assert_string_equal(listed(&g, 2, PROBLEM_MEMBER_SILENT, true),
+                        "Start raftd on n3, or repair the network. If that host is lost for good, "
+                        "run raftctl replace-server n3 n4.");
+    switch_swaps_on(&g);
+    rig_run(&g, 500);
+    assert_string_equal(listed(&g, 2, PROBLEM_MEMBER_SILENT, true),
+                        "Start raftd on n3, or repair the network. Otherwise the learner n4 takes "
+                        "its vote after 5.0s, or after 5m00s if no leader has seen it fail.");
+    node_set_drained(g.nodes[4], true);
+    rig_run(&g, 30000);
+    assert_string_equal(
+        listed(&g, 2, PROBLEM_LEARNER_CAN_VOTE, true),
+        "Remove that obstacle. Or, to accept it, run raftctl replace-server n3 n4.");
+    rig_done(&g);
+}
+
 static void give_odd_names(raft_id id, struct node_config *c)
 {
     (void)snprintf(c->name, sizeof c->name, "%s", id == 4 ? "a;reboot" : "twin");
@@ -178,6 +202,7 @@ int main(void)
         cmocka_unit_test(a_voter_that_has_stopped_cleanly_has_the_time_of_a_reboot),
         cmocka_unit_test(each_dead_voter_gets_another_learner_that_has_caught_up),
         cmocka_unit_test(a_warning_stands_until_the_chosen_learner_votes),
+        cmocka_unit_test(the_advice_for_a_silent_voter_names_the_learner),
         cmocka_unit_test(the_commands_have_ids_if_the_names_would_not_work),
     };
 
