@@ -164,7 +164,7 @@ static void the_advice_for_a_silent_voter_names_the_learner(void **state)
                         "Start raftd on n3, or repair the network. If that host is lost for good, "
                         "run raftctl replace-server n3 n4.");
     switch_swaps_on(&g);
-    rig_run(&g, 500);
+    rig_run(&g, 1500);
     assert_string_equal(listed(&g, 2, PROBLEM_MEMBER_SILENT, true),
                         "Start raftd on n3, or repair the network. Otherwise the learner n4 takes "
                         "its vote after 5.0s, or after 5m00s if no leader has seen it fail.");
