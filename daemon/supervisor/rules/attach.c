@@ -5,8 +5,8 @@
 enum {
     PAUSE_MS_MIN = 1000,
     DOUBLINGS_MAX = 4,
-    CONSULT_MS = 3000,                 /* of the budget, for each consultation */
-    CONSULT_BURST_MS = 9 * CONSULT_MS, /* so ten need no pause */
+    CONSULT_MS = 3000,                 /* the cost of one consultation in the rate limit */
+    CONSULT_BURST_MS = 9 * CONSULT_MS, /* allows a burst of ten consultations */
 };
 
 const struct attach_rules attach_rules_default = {.interval_ms = 30000, .timeout_ms = 60000};
@@ -16,7 +16,8 @@ void attach_init(struct attach *a, const struct attach_rules *rules, bool is_her
     *a = (struct attach){.rules = *rules, .is_here = is_here};
 }
 
-/* A shorter timeout must not fail a holder for time that has passed under the longer one. */
+/* Applies new settings after a reload. A shorter timeout starts anew, so that it does not fail a
+ * holder for time that has passed under the longer timeout. */
 void attach_retune(struct attach *a, const struct attach_rules *rules, mono_ms now)
 {
     if (rules->timeout_ms < a->rules.timeout_ms) {
@@ -26,7 +27,8 @@ void attach_retune(struct attach *a, const struct attach_rules *rules, mono_ms n
     a->ask.at = mono_earlier(a->ask.at, now + rules->interval_ms);
 }
 
-/* A12 */
+/* Returns how long a holder may wait for the address to arrive. The timeout doubles for each
+ * consecutive earlier holder that has timed out (A12). */
 uint64_t attach_timeout_ms(const struct attach *a)
 {
     return a->rules.timeout_ms << min_u64(a->facts.timeouts, DOUBLINGS_MAX);
@@ -51,7 +53,8 @@ void attach_hold(struct attach *a, mono_ms now)
     a->away_since = now;
 }
 
-/* The next holder is about to move the address, so the last answer is soon checked again. */
+/* Records that this host no longer holds the lock. Schedules a `where` call soon, because the next
+ * holder is about to move the address. */
 void attach_release(struct attach *a, mono_ms now)
 {
     a->holds = a->is_move_next = false;
@@ -60,7 +63,8 @@ void attach_release(struct attach *a, mono_ms now)
     ask_later(a, now);
 }
 
-/* A10, A11. The answer to a call that runs already is fresh enough. */
+/* Schedules a `where` call for a planned move, as early as the rate limit allows (A10, A11). Does
+ * nothing if a call is running, because its answer is fresh enough. */
 static void consult(struct attach *a, mono_ms now)
 {
     if (!a->call) {
@@ -91,8 +95,9 @@ enum attach_call attach_step(struct attach *a, const struct attach_facts *facts,
     return a->call;
 }
 
-/* A3. Only an answer leads to the next `move`, so an API that is down does not lengthen its pause.
- * The arrival is noticed at most an eighth later than it is possible. */
+/* Schedules the next call of a holder whose address has not arrived (A3). Polling adds at most an
+ * eighth to the time since the wait began. A `move` follows only an answered `where`, so that an
+ * outage of the provider's API does not lengthen the back-off between moves. */
 static void await_arrival(struct attach *a, mono_ms now)
 {
     const uint64_t pause_ms = max_u64((now - a->away_since) / 8, PAUSE_MS_MIN);
@@ -141,7 +146,8 @@ void attach_take(struct attach *a, enum attach_answer answer, mono_ms now)
     a->call = ATTACH_NO_CALL;
 }
 
-/* A5 */
+/* Returns the time at which a holder fails because its address has not arrived, or UINT64_MAX if no
+ * timeout is running (A5). */
 static mono_ms fails_at(const struct attach *a)
 {
     const bool is_timed = a->holds && !a->is_here && !a->facts.is_paused;

@@ -16,7 +16,7 @@ enum attach_call { ATTACH_NO_CALL, ATTACH_WHERE, ATTACH_MOVE };
 enum attach_answer { ATTACH_NO_ANSWER, ATTACH_HERE, ATTACH_ELSEWHERE };
 
 enum attach_verdict {
-    ATTACH_UNKNOWN, /* these three are of a standby */
+    ATTACH_UNKNOWN, /* this status and the next two apply to a standby */
     ATTACH_FIT,
     ATTACH_UNFIT,
     ATTACH_ARRIVED,
@@ -25,41 +25,46 @@ enum attach_verdict {
 };
 
 struct attach_facts {    /* from the supervisor */
-    mono_ms claim_until; /* a `move` may start before this time; 0: there is no claim */
+    mono_ms claim_until; /* a `move` may start before this time; 0 if there is no claim */
     bool is_paused;
     bool is_served_elsewhere; /* the holder is on another member, and no longer starting */
-    uint64_t consultation;    /* it grows when a planned move needs a fresh answer */
-    uint64_t timeouts;        /* the number of holders in a row that have failed before this one */
+    uint64_t consultation;    /* incremented when a planned move needs a fresh answer */
+    uint64_t timeouts;        /* consecutive earlier holders whose attach has timed out */
 };
 
-struct attach { /* read only, except for `rules` by attach_retune() */
+struct attach { /* read-only for callers; attach_retune() changes `rules` */
     struct attach_rules rules;
     struct attach_facts facts;
     bool holds;
-    bool is_here;             /* the last answer, which may be stored */
-    bool has_asked, is_heard; /* a `where` has ended; the last one was answered */
+    bool is_here;             /* the provider's last answer, possibly from the cache file */
+    bool has_asked, is_heard; /* a `where` call has ended; the last such call was answered */
     bool is_move_next;
-    enum attach_call call; /* that runs */
+    enum attach_call call; /* the running call */
     struct retry ask, move;
     uint64_t consulted; /* `consultation` when the last `where` ended */
-    mono_ms budget_at;  /* the calls for consultations have used up their budget until then */
-    mono_ms away_since; /* of a holder; the end of a pause counts as a new beginning */
+    mono_ms budget_at;  /* the rate limit for consultations is used up until this time */
+    /* since when a holder has waited for the address; restarts when a pause ends */
+    mono_ms away_since;
 };
 
 void attach_init(struct attach *a, const struct attach_rules *rules, bool is_here);
 void attach_retune(struct attach *a, const struct attach_rules *rules, mono_ms now);
 
-/* The call that runs has to be killed at both, and its result is not taken. */
+/* Record that this host has become the holder, or has stopped being the holder. In both cases the
+ * caller has to kill the running call and discard its result. */
 void attach_hold(struct attach *a, mono_ms now);
 void attach_release(struct attach *a, mono_ms now);
 
-/* The call that has to start now. It is killed after attach_call_ms(), and attach_take() follows. */
+/* Returns the call of the script that has to start now, or ATTACH_NO_CALL. The caller kills the
+ * script after attach_call_ms(), and reports the result with attach_take(). */
 enum attach_call attach_step(struct attach *a, const struct attach_facts *facts, mono_ms now);
-uint64_t attach_timeout_ms(const struct attach *a); /* as it applies now */
+uint64_t attach_timeout_ms(const struct attach *a); /* the current timeout, with back-off */
 uint64_t attach_call_ms(const struct attach *a);
-void attach_take(struct attach *a, enum attach_answer answer, mono_ms now); /* any, for a `move` */
+/* ignores the answer to a `move` */
+void attach_take(struct attach *a, enum attach_answer answer, mono_ms now);
 
-/* These two follow attach_step(). */
+/* Return the attach status, and the time at which the next step is due. Call both after
+ * attach_step(). */
 enum attach_verdict attach_judge(const struct attach *a, mono_ms now);
 mono_ms attach_due(const struct attach *a);
 

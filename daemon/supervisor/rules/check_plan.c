@@ -4,7 +4,7 @@
 
 enum { PAUSE_MS_MIN = 10 };
 
-/* A program that freezes just after a check has failed 8 s later. */
+/* With these defaults, a program that freezes just after a check counts as failed 8 s later. */
 const struct check_rules check_rules_default = {
     .interval_ms = 2000, .timeout_ms = 2000, .start_ms = 60000, .failures = 3};
 
@@ -18,7 +18,8 @@ static bool is_starting(const struct check_plan *p)
     return !p->has_passed && p->last_at - p->began < p->rules.start_ms;
 }
 
-/* The first success is noticed at most a quarter later than it is possible. */
+/* Returns the time of the next check. While the program starts, checks are more frequent, so that
+ * polling adds at most a quarter to the time that the start takes. */
 uint64_t check_plan_next_at(const struct check_plan *p)
 {
     uint64_t quarter = (p->last_at - p->began) / 4;

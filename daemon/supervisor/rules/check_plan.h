@@ -12,33 +12,34 @@
 
 struct check_rules {
     uint64_t interval_ms, timeout_ms, start_ms;
-    uint64_t failures; /* in a row, after which the program has failed */
+    uint64_t failures; /* consecutive failed checks after which the program has failed */
 };
 extern const struct check_rules check_rules_default;
 
 struct check_plan {
     struct check_rules rules;
-    uint64_t began;     /* the program */
+    uint64_t began;     /* start time of the program */
     uint64_t last_at;   /* the start of the last check, or of the program */
-    uint64_t before_at; /* the same for the check before it */
-    uint64_t failures;  /* in a row that count */
-    uint64_t broke_at;  /* when the program began to fail those checks */
+    uint64_t before_at; /* the previous value of `last_at` */
+    uint64_t failures;  /* consecutive failed checks, not counting the start period */
+    uint64_t broke_at;  /* estimated time at which the program began to fail */
     bool has_passed;
 };
 
 enum check_verdict {
     CHECK_GOOD,
-    CHECK_EXCUSED, /* it failed while the program starts */
+    CHECK_EXCUSED, /* the check failed while the program is starting */
     CHECK_SUSPECT,
     CHECK_FAILED,
 };
 
 void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint64_t now);
 uint64_t check_plan_next_at(const struct check_plan *p);
-/* A check starts. Returns when it has to be killed. */
+/* Records that a check starts now, and returns the time at which the check has to be killed. */
 uint64_t check_plan_run(struct check_plan *p, uint64_t now);
 enum check_verdict check_plan_judge(struct check_plan *p, bool has_passed);
-/* Returns for how long the check has been failing, and at least 1; 0: no failure counts. */
+/* Returns for how many ms the check has been failing (at least 1), or 0 if it has no counted
+ * failure. */
 uint32_t check_plan_failing_ms(const struct check_plan *p, uint64_t now);
 
 #endif

@@ -30,7 +30,7 @@ void deadline_asked(struct deadline *d, uint64_t now)
     d->asked_at = now;
     d->stalled_ms[1] = d->stalled_ms[0];
     d->stalled_ms[0] = 0;
-    d->ask_at = UINT64_MAX; /* deadline_wake() from now on asks for a newer answer */
+    d->ask_at = UINT64_MAX; /* a later deadline_wake() schedules another request */
 }
 
 void deadline_lose(struct deadline *d)
@@ -52,7 +52,8 @@ void deadline_keep_alive(struct deadline *d, uint64_t remaining_ms, uint64_t now
     deadline_ask_by(d, mono_later(at, earliest));
 }
 
-/* An earlier claim stays valid if the new one ends before it. */
+/* Extends the claim to `remaining_ms` after the request was sent. Never shortens it, because an
+ * earlier claim stays valid. */
 static void extend(struct deadline *d, uint64_t remaining_ms)
 {
     uint64_t ends_at = d->asked_at + remaining_ms;
@@ -115,8 +116,9 @@ uint64_t deadline_kill_at(const struct deadline *d)
     return before(d->ends_at, deadline_margin_ms(d));
 }
 
-/* Only a small part of the claim is used to stop, although many programs need longer: the rest is
- * the time in which raftd has to answer. */
+/* Returns the time at which the program gets SIGTERM unless the claim is renewed. Only a small part
+ * of the claim is reserved for the stop, although many programs need longer, because raftd needs
+ * the rest to answer. */
 uint64_t deadline_term_at(const struct deadline *d)
 {
     uint64_t pace_ms = ttl_pace_ms(d->longest_ms, d->is_short);
@@ -131,7 +133,9 @@ uint64_t deadline_unanswered_ms(const struct deadline *d, uint64_t now)
     return open_ms >= ttl_pace_ms(d->longest_ms, d->is_short) ? open_ms : 0;
 }
 
-/* A claim outlasts a stall of a quarter. raftd is the cause if it was silent for another quarter. */
+/* Returns for how many ms raftctl was stalled if that explains a missed renewal, and otherwise 0. A
+ * claim survives a stall of a quarter of its length. raftd is the cause instead if it was silent
+ * for a quarter longer than the stall. */
 uint64_t deadline_stalled_ms(const struct deadline *d, uint64_t now)
 {
     const uint64_t ms = d->stalled_ms[0] + d->stalled_ms[1], quarter_ms = d->longest_ms / 4;

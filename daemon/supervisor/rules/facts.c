@@ -8,7 +8,7 @@ static bool is_up(const struct tenure *t)
     return t->runs && step_is_all_ready(t);
 }
 
-/* Notes why an instance that keeps its claim is not up. */
+/* Records why an instance that keeps its claim is not up. */
 static void note_trouble(const struct step *x)
 {
     const struct trouble *trouble = &x->in->trouble;
@@ -43,8 +43,8 @@ static enum cause_code code_of_end(const struct step *x)
     return t->deadline.lost && !t->is_asked ? CAUSE_CLAIM_LOST : CAUSE_STOPPED;
 }
 
-/* Notes why the run ends. The first reason counts. If the program has ended by itself, its status is
- * known only when all its processes are gone. */
+/* Records why the run ends. Only the first reason is kept. If the program has ended by itself, its
+ * status is known only when all its processes are gone. */
 static void note_end(const struct step *x)
 {
     const struct trouble *trouble = &x->in->trouble;

@@ -5,7 +5,8 @@
 
 #include "supervisor/rules/step.h"
 
-/* Call it in each step, after the event was handled and before anything is sent. */
+/* Updates the recorded cause of the instance's failure or end. Call it in each step, after the
+ * event was handled and before anything is sent. */
 void facts_follow(const struct step *x);
 
 #endif

@@ -17,7 +17,8 @@ void hearing_note(struct hearing *h, enum sound sound, struct mac from)
     }
 }
 
-/* A number that the table does not explain counts as a host, so a lost answer only delays. */
+/* Ends a round of probes, and returns whether its replies came from a host. A number of replies
+ * that a switch's table does not explain counts as a host, so a lost reply only causes a delay. */
 enum heard hearing_end_round(struct hearing *h)
 {
     const struct hearing was = *h;

@@ -24,19 +24,19 @@ struct mac {
 };
 
 enum sound {
-    SOUND_ANSWER, /* to a probe */
-    SOUND_OWN,    /* the same, with a MAC of this host */
+    SOUND_ANSWER, /* a reply to a probe */
+    SOUND_OWN,    /* a reply with a MAC of this host */
     SOUND_PROOF,  /* a packet that only a host with the address sends */
 };
 
 enum heard { HEARD_NO_HOST, HEARD_UNCLEAR, HEARD_HOST };
 
-struct hearing {        /* all zeros: new */
-    struct mac asked;   /* from the last answer */
-    struct mac speaker; /* for messages */
+struct hearing {        /* the state of probing one address; starts as all zeros */
+    struct mac asked;   /* the MAC in the last reply */
+    struct mac speaker; /* the MAC that messages name */
     bool asks_one;      /* the round has the probe to `asked`, and the decoys */
-    bool pings;         /* it has the ping */
-    uint32_t answers;   /* in this round, as are the next three */
+    bool pings;         /* the round has a ping */
+    uint32_t answers;   /* this field and the next three apply to the current round */
     bool has_own, has_proof, has_second;
 };
 

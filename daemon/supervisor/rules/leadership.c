@@ -1,16 +1,18 @@
-/* The claim of `exec`. `hold` asks for it, `watch` is the stream, and `release` tells raftd that the
- * program has stopped. The claim ends with its link. */
+/* leadership.c - the claim of `exec`. The request `hold` asks for the claim, `watch` opens the
+ * stream of changes, and `release` reports that the program has stopped. The claim ends with its
+ * connection. */
 #include <inttypes.h>
 
 #include "base/err.h"
 #include "supervisor/rules/step.h"
 
 enum {
-    ANSWER_MS = 10000, /* for a question that is open when the release begins */
+    ANSWER_MS = 10000, /* how long a release waits for the answer to a pending request */
     RELEASE_MS = 500,  /* for the answer to `release` */
 };
 
-/* `hold` comes first. Then raftd also treats claims in the stream as held until `release`. */
+/* Sends `hold`, and opens the `watch` stream if none is open. `hold` comes first, so that raftd
+ * also treats claims in the stream as held until `release`. */
 static void ask(const struct step *x)
 {
     step_send(x, (struct query){.type = QUERY_HOLD,
@@ -52,7 +54,8 @@ static enum deadline_verdict take_claim(const struct step *x)
     return verdict;
 }
 
-/* raftd is stopping and renews no claim. The link stays open for the release. */
+/* Handles a refused `hold` by recording the claim as lost: raftd is stopping and renews no claim.
+ * The connection stays open for the release. */
 static enum deadline_verdict take_refusal(const struct step *x)
 {
     STEP_PRINT(x->s->where, "%s", x->in->trouble.text);
@@ -77,8 +80,9 @@ static bool take(const struct step *x, enum deadline_verdict *out)
     return !is_refused;
 }
 
-/* Why the program has ended. Only one that has run has finished its work. A claim that expires
- * counts as a failure, which raftd ignores if the leadership has ended. */
+/* Returns the reason that the release reports to raftd. Only a program that has run can have
+ * finished its work. An expired claim counts as a failure, which raftd ignores if the leadership
+ * has ended. */
 static enum ending ending_of(const struct step *x)
 {
     const struct tenure *t = x->t;
@@ -89,8 +93,9 @@ static enum ending ending_of(const struct step *x)
     return t->ending || supervisor_has_program(x->s) ? t->ending : ENDING_STOPPED;
 }
 
-/* First waits for an answer that is still open, at most until the claim expires: after that raftd
- * does not wait for this client either. */
+/* Advances the release of the claim, and returns true when it is over. First waits for the answer
+ * to a pending request, but at most until the claim expires, because after that raftd does not wait
+ * for this client either. */
 static bool release(const struct step *x)
 {
     struct tenure *t = x->t;

@@ -12,7 +12,8 @@ enum {
     ANNOUNCE_MS_MAX = 10000,
 };
 
-/* A longer lifetime outlasts a longer stall of raftctl, and delays the next holder after a kill. */
+/* Returns the initial state of an address, with a kernel lifetime that suits the lock's TTL. A
+ * longer lifetime tolerates a longer stall of raftctl, but delays the next holder after a kill. */
 struct lifetime lifetime_of(uint64_t ttl_ms)
 {
     return (struct lifetime){.seconds = ttl_ms < LONG_TTL_MS ? 1 : LIFETIME_SECONDS_MAX};
@@ -38,7 +39,8 @@ uint64_t lifetime_gone_by(const struct lifetime *l, uint64_t ends_at)
     return mono_later(lifetime_put_by(l, ends_at), l->put_at) + lifetime_linger_ms(l);
 }
 
-/* If no renewal comes, one last put uses the rest of the lease. */
+/* Returns when to add or refresh the address next, or UINT64_MAX if the lease is too short for
+ * that. If the lease is not renewed, one last refresh uses the rest of it. */
 static uint64_t next_put(const struct lifetime *l, uint64_t ends_at, uint64_t now)
 {
     uint64_t put_by = lifetime_put_by(l, ends_at), last = mono_left(LAST_PUT_MS, put_by);
@@ -50,7 +52,8 @@ static uint64_t next_put(const struct lifetime *l, uint64_t ends_at, uint64_t no
     return l->put_at ? mono_earlier(at, last) : now;
 }
 
-/* raftctl does not leave this to the kernel, whose timer stands still while the machine sleeps. */
+/* Returns the time at which raftctl removes the address, or UINT64_MAX if it is not set. raftctl
+ * does not leave this to the kernel, whose timer stands still while the machine sleeps. */
 uint64_t lifetime_removal(const struct lifetime *l, uint64_t ends_at)
 {
     const uint64_t silent_at = l->margin_ms ? mono_left(l->margin_ms, ends_at) : UINT64_MAX;

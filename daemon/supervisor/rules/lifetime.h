@@ -1,12 +1,11 @@
-/* lifetime.h - when a floating address may be put, so that the kernel removes it before the lease
- * ends, even if no process is left. To put is to add the address, or to start its lifetime again.
+/* lifetime.h - when a virtual IP may be put, so that the kernel removes it before the lease ends,
+ * even if no process is left. A *put* adds the address, or restarts its lifetime.
  *
- *      put                        expires            surely gone <= ends_at
- *       |------- seconds -------------|-- LIFETIME_LATE_MS --|
- *       |------------------------ linger --------------------|
+ * The address expires `seconds` after a put, and is certainly gone LIFETIME_LATE_MS later. The sum
+ * of both is the *linger* time, which has to end by ends_at, the end of the lease.
  *
- * A short TTL has no time for that. A filter then silences the address from ends_at - margin until it is
- * surely gone, and the puts go on until ends_at - 2 * margin.
+ * A short TTL leaves no time for that. A packet filter then silences the address from ends_at -
+ * margin until it is certainly gone, and the puts continue until ends_at - 2 * margin.
  *
  * Pure: all times are arguments, on mono_now_ms()'s clock. Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_RULES_LIFETIME_H
@@ -18,7 +17,7 @@ enum {
     /* The kernel looks for expired addresses at most once a second, and a change of any address
      * starts that second again. The rest is for its timer, its work queue, and the put. */
     LIFETIME_LATE_MS = 1250,
-    LIFETIME_PUT_MS = 100, /* a put may return so long after lifetime_put_by() */
+    LIFETIME_PUT_MS = 100, /* a put may return this long after lifetime_put_by() */
     LIFETIME_SECONDS_MAX = 2,
 };
 
@@ -26,24 +25,26 @@ enum lifetime_step { LIFETIME_WAIT, LIFETIME_PUT, LIFETIME_REMOVE };
 
 struct lifetime {
     uint32_t seconds;
-    uint64_t margin_ms; /* 0: there is no filter */
-    uint64_t put_at;    /* 0: the address is not there */
+    uint64_t margin_ms; /* 0 if there is no packet filter */
+    uint64_t put_at;    /* time of the last put; 0 if the address is not set */
     uint64_t announce_at, announce_ms;
 };
 
 struct lifetime lifetime_of(uint64_t ttl_ms);
 uint32_t lifetime_linger_ms(const struct lifetime *l);
-/* A put must reach the kernel before this time. `ends_at` is the end of the lease. */
+/* Returns the time by which a request to add or refresh the address must reach the kernel.
+ * `ends_at` is the end of the lease. */
 uint64_t lifetime_put_by(const struct lifetime *l, uint64_t ends_at);
-/* When raftctl has to remove it, and when the kernel has done so after any put that came in time. */
+/* Return the time at which raftctl has to remove the address, and the time by which the kernel has
+ * certainly removed it, provided that every put came in time. */
 uint64_t lifetime_removal(const struct lifetime *l, uint64_t ends_at);
 uint64_t lifetime_gone_by(const struct lifetime *l, uint64_t ends_at);
 
 enum lifetime_step lifetime_step(const struct lifetime *l, uint64_t ends_at, uint64_t now);
-/* When to ask again, unless `ends_at` changes. UINT64_MAX: never. */
+/* Returns when to call lifetime_step() again unless `ends_at` changes, or UINT64_MAX for never. */
 uint64_t lifetime_due(const struct lifetime *l, uint64_t ends_at, uint64_t now);
-/* Note a put that began at `now`. `is_new`: the neighbours may not know where the address is. True:
- * announce it now. */
+/* Records that the address was added or refreshed at `now`. Returns true if the caller should
+ * announce it now. Set `is_new` if the neighbors may not know where the address is. */
 bool lifetime_put(struct lifetime *l, bool is_new, uint64_t now);
 
 #endif

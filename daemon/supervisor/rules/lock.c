@@ -1,6 +1,7 @@
-/* The claim of `lock` and `once`. It gets a lease, enters the line, and then asks `hold-lock`,
- * which renews the lease. The lease is known before the key exists, so each request can be repeated
- * on a new link. `watch-holder` is the stream. Outside the line, it asks `note-lock` instead. */
+/* lock.c - the claim of `lock` and `once`. It gets a lease, joins the queue, and then repeats
+ * `hold-lock`, which renews the lease. The lease is known before the key exists, so each request
+ * can be repeated on a new connection. `watch-holder` is the stream of changes. Outside the queue,
+ * it sends `note-lock` instead. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -10,15 +11,15 @@
 #include "supervisor/rules/standing.h"
 
 enum {
-    RELEASE_MS = 3000,     /* outlasts an election or a restart of raftd */
-    LEAVE_MS = 1000,       /* instead, if the lock is not held */
-    ORPHAN_MS_MAX = 60000, /* of the guardian's attempts, however long the TTL is */
-    NOTE_MS = 1000,        /* at most, between two questions outside the line */
-    START_MS = 250,        /* between two questions of a standby with `follows_start` */
+    RELEASE_MS = 3000,     /* timeout of a release; covers an election or a restart of raftd */
+    LEAVE_MS = 1000,       /* timeout of a release if the lock is not held */
+    ORPHAN_MS_MAX = 60000, /* limit of the guardian's attempts to release, for any TTL */
+    NOTE_MS = 1000,        /* maximum time between two requests outside the queue */
+    START_MS = 250,        /* time between two requests of a standby with `follows_start` */
     REPLACED_MS = 100,     /* from SIGTERM to SIGKILL if the next holder may be starting */
 };
 
-/* ---- Questions ---- */
+/* ---- Requests ---- */
 
 static struct query next_question(const struct step *x)
 {
@@ -58,7 +59,8 @@ static struct query next_question(const struct step *x)
     return q;
 }
 
-/* S6. It never names the lost lease, which would keep the next holder waiting. */
+/* Returns the next request for reporting a stuck resource after the lock was lost (S6). It uses a
+ * new lease, because renewing the lost one would keep the next holder waiting. */
 static struct query alarm_question(const struct step *x)
 {
     const uint64_t lease = x->t->alarm_lease;
@@ -82,7 +84,8 @@ static void ask(const struct step *x)
         step_connect(x);
         return;
     }
-    if (!x->s->has_stream && x->t->value == VALUE_IS_SENT) { /* its answer may be lost */
+    /* the answer to the new value may be lost */
+    if (!x->s->has_stream && x->t->value == VALUE_IS_SENT) {
         x->t->value = VALUE_IS_NEW;
     }
     if (x->t->failure == FAILURE_IS_NEW) {
@@ -95,14 +98,14 @@ static void ask(const struct step *x)
     }
 }
 
-/* ---- Answers. Each returns the verdict ---- */
+/* ---- Answers. Each handler returns what the answer means for the claim ---- */
 
 static enum deadline_verdict take_lease(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
     uint64_t *ttl_ms = &x->s->settings.ttl_ms;
 
-    if (a->ttl_ms >= *ttl_ms + 1000) { /* not only to a whole second */
+    if (a->ttl_ms >= *ttl_ms + 1000) { /* raftd has raised the TTL, and not just rounded it up */
         STEP_NOTE(
             x,
             "the TTL is %s instead of %s, so that the lock outlasts an election. For a shorter "
@@ -129,7 +132,8 @@ static mono_ms next_note_at(const struct step *x)
     return x->now + min_u64(x->s->settings.ttl_ms / 4, NOTE_MS);
 }
 
-/* The note is only for people, so a refusal does not matter. */
+/* Handles the answer to `note-lock`, and schedules the next request. A refusal is ignored, because
+ * the status record is only informational. */
 static enum deadline_verdict take_note(const struct step *x)
 {
     if (!x->in->trouble.code) {
@@ -148,7 +152,8 @@ static enum deadline_verdict take_move(const struct step *x)
     return DEADLINE_NONE;
 }
 
-/* Beside the renewals, because a cluster with full disks renews, but refuses a put. */
+/* Sends the lock's new value to raftd if a reload has changed it. This request is separate from the
+ * renewals, because a cluster with full disks renews leases, but refuses writes. */
 static void mind_value(const struct step *x)
 {
     struct query q = next_question(x);
@@ -161,7 +166,8 @@ static void mind_value(const struct step *x)
     }
 }
 
-/* After the put, raftd takes a holder for starting until its next renewal. */
+/* Handles the answer to storing a new value. After a success it renews at once, because raftd shows
+ * the holder as starting until its next renewal. */
 static enum deadline_verdict take_value(const struct step *x)
 {
     struct tenure *t = x->t;
@@ -181,7 +187,8 @@ static enum deadline_verdict take_value(const struct step *x)
     return DEADLINE_NONE;
 }
 
-/* The next holder may be starting, so SIGKILL comes soon, also if a stop has begun already. */
+/* Shortens the deadline after the lock was lost, because the next holder may be starting. SIGKILL
+ * then comes soon, even if a stop has already begun. An evicted holder keeps its deadline. */
 static void make_way(const struct step *x)
 {
     struct deadline *d = &x->t->deadline;
@@ -192,8 +199,9 @@ static void make_way(const struct step *x)
     }
 }
 
-/* A contestant begins again at the end of the line. It tries its lease first, because a transfer
- * that passes it removes only its key. */
+/* Handles the loss of the lease or key. A holder loses its claim, and a waiting candidate rejoins
+ * the queue in last place. The candidate first tries its old lease, because a transfer that skips
+ * it removes only its key. */
 static enum deadline_verdict take_loss(const struct step *x, const char *why)
 {
     struct tenure *t = x->t;
@@ -217,7 +225,8 @@ static enum deadline_verdict take_claim(const struct step *x)
     struct tenure *t = x->t;
 
     if (t->deadline.fence && a->cluster_id && strcmp(a->cluster_id, t->cluster_id) != 0) {
-        return take_loss(x, "raftd is in another cluster now"); /* a backup has the lease, too */
+        /* a restored backup has the lease, too */
+        return take_loss(x, "raftd is in another cluster now");
     }
     if (x->s->phase < PHASE_STOPPING) {
         t->deadline.grace_ms = x->s->settings.grace_ms;
@@ -235,7 +244,8 @@ static enum deadline_verdict take_claim(const struct step *x)
     t->attach_timeouts = max_u64(t->attach_timeouts, a->attach_timeouts);
     x->s->is_taken = !a->holds;
     deadline_keep_alive(&t->deadline, a->remaining_ms, x->now);
-    if (x->s->settings.follows_start && !a->holds && a->is_awaited) { /* the stream is silent */
+    /* the stream does not report the end of the start */
+    if (x->s->settings.follows_start && !a->holds && a->is_awaited) {
         deadline_ask_by(&t->deadline, x->now + START_MS);
     }
     STEP_PRINT(x->s->where, "%s", a->where);
@@ -244,9 +254,10 @@ static enum deadline_verdict take_claim(const struct step *x)
     return verdict;
 }
 
-/* raftd ends the stream if it has no quorum. The next question opens a new one, and must not wait
- * for the next renewal: until then no change of the holder would be noticed. After the deadline
- * no question is sent, so only the stream can report the next holder. */
+/* Handles a message of the `watch-holder` stream by scheduling a request. raftd ends the stream if
+ * it has no quorum. The request then opens a new stream soon, because no change of the holder would
+ * be noticed until the next renewal. After the deadline no request is sent, so only the stream can
+ * report the next holder. */
 static enum deadline_verdict take_news(const struct step *x)
 {
     const struct deadline *d = &x->t->deadline;
@@ -259,7 +270,8 @@ static enum deadline_verdict take_news(const struct step *x)
     return DEADLINE_NONE;
 }
 
-/* After a refusal it tries again at its usual pace. */
+/* Handles the answer to a request that reports a stuck resource. After a refusal, the request is
+ * repeated at the usual interval. */
 static void take_alarm(const struct step *x)
 {
     const int refusal = x->in->trouble.code;
@@ -316,8 +328,9 @@ static bool give_up(const struct step *x, const char *why)
     return true;
 }
 
-/* A guardian may come long after the lease has ended. So it names the key, which a later lease with
- * the same id does not have. */
+/* Connects to raftd and asks it to remove the lease. Returns true if the release has timed out. A
+ * guardian may do this long after the lease has ended, so it also names the key's revision, which a
+ * later lease with the same id does not have. */
 static bool send_release(const struct step *x)
 {
     struct tenure *t = x->t;

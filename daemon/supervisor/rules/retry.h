@@ -1,4 +1,4 @@
-/* retry.h - when to try again: the pause doubles after each failure, up to a limit.
+/* retry.h - exponential back-off: the delay doubles after each failure, up to a limit.
  *
  * Pure. Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_RULES_RETRY_H
@@ -7,11 +7,11 @@
 #include "base/minmax.h"
 #include "base/mono.h"
 
-enum { RETRY_MS = 100 }; /* the usual pause before raftd is asked again */
+enum { RETRY_MS = 100 }; /* the usual delay before a request to raftd is repeated */
 
-struct retry {        /* begins as zeros */
-    mono_ms at;       /* of the next attempt */
-    uint64_t last_ms; /* the last pause; 0: the last attempt has succeeded */
+struct retry {        /* starts as all zeros */
+    mono_ms at;       /* time of the next attempt */
+    uint64_t last_ms; /* the last delay; 0 if the last attempt succeeded */
 };
 
 static inline mono_ms retry_later(struct retry *r, mono_ms now, uint64_t min_ms, uint64_t max_ms)

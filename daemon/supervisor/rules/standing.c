@@ -8,10 +8,9 @@
 
 enum {
     PAUSE_MS_MIN = 1000,
-    PAUSE_MS_MAX =
-        60000, /* a holder that has run for this long begins with the first pause again */
+    PAUSE_MS_MAX = 60000, /* a holder that has run this long resets the back-off */
     PREFER_DOUBLINGS_MAX = 7,
-    LAST_RESORT_MS = 250, /* between two questions of a host that would give way */
+    LAST_RESORT_MS = 250, /* time between two requests of a host that would give way */
 };
 
 void standing_take_orders(const struct step *x)
@@ -42,7 +41,8 @@ static void take_proof(const struct step *x, bool is_proof)
     }
 }
 
-/* raftd is told at once when the result of the check changes. */
+/* Records the result of the standby's check from an EVENT_FITNESS. A changed result is reported to
+ * raftd at once. */
 static void take_doubt(const struct step *x)
 {
     struct supervisor *s = x->s;
@@ -74,8 +74,8 @@ void standing_open_trial(const struct step *x)
     }
 }
 
-/* A host gets another turn when its check recovers. So does one that --ready has kept out, because
- * it has to leave again if the check fails. */
+/* Gives this host another turn as a holder when its check recovers. A host that --ready has kept
+ * out of the queue also gets one, because it has to leave again if the check fails. */
 static void mind_recovery(const struct step *x)
 {
     struct supervisor *s = x->s;
@@ -89,7 +89,7 @@ static void mind_recovery(const struct step *x)
     }
 }
 
-/* S6 */
+/* Records what fails to stop on this host, and reports a change to raftd at once (S6). */
 static void take_leftover(const struct step *x)
 {
     const char *leftover = x->in->leftover ? x->in->leftover : "";
@@ -100,7 +100,8 @@ static void take_leftover(const struct step *x)
     }
 }
 
-/* A10. A host that has got no answer is unfit, and confirms nothing. */
+/* Confirms to raftd that this standby can take a planned move, once its fresh check has passed
+ * (A10). A host that has got no answer is unfit, and confirms nothing. */
 static void take_consultation(const struct step *x)
 {
     struct supervisor *s = x->s;
@@ -113,7 +114,8 @@ static void take_consultation(const struct step *x)
     }
 }
 
-/* A candidate whose member has become the leader asks for the lock at once. */
+/* Records whether this member leads. A candidate whose member has become the leader requests the
+ * lock at once. */
 static void take_leadership(const struct step *x)
 {
     if (x->t->leads != x->in->leads) {
@@ -150,7 +152,9 @@ static void take_choice(const struct step *x)
     }
 }
 
-/* A10. It could confirm no choice while its own request is open, so the provider comes first. */
+/* Starts a consultation of the provider if one is needed, and returns true until it has ended. It
+ * precedes the request for the lock, because this host could not confirm a choice while its own
+ * request is pending (A10). */
 static bool awaits_provider(const struct step *x)
 {
     if (x->s->settings.consults && !x->t->has_consulted) {
@@ -193,7 +197,8 @@ static void follow_leader(const struct step *x)
     deadline_ask_by(&t->deadline, t->request.at);
 }
 
-/* It asks again after the same time, because raftd may refuse. */
+/* Requests the lock if this member is the preferred one and has been fit for long enough. The
+ * request is repeated after the same time, because raftd may refuse. */
 static void mind_preference(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
@@ -238,7 +243,7 @@ void standing_take_answer(const struct step *x)
     if (x->s->trial || (a->holds && x->s->doubt[0] && !t->runs)) {
         deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
     }
-    /* If the lock was free, even the first result of the check is a proof. */
+    /* If the lock was free, even the first result of the check counts as proof. */
     take_proof(x, a->holds && !t->has_waited && x->s->settings.doubt_ms && !x->s->doubt[0]);
     take_choice(x);
     if (x->s->settings.follows_leader) {
@@ -248,9 +253,10 @@ void standing_take_answer(const struct step *x)
     }
 }
 
-/* The other host may pass only because this one serves the address, so the check has to begin
- * later. If this host has passed, too, the other one's result may also be from the time of the
- * previous holder. */
+/* Returns true if a better host has been waiting since before `began`, the start of the failed
+ * check. An earlier check does not count, because the other host may pass only while this host
+ * serves the address. If this host has passed as a standby, too, the other host's result may date
+ * from the previous holder, so its maximum age is added. */
 bool standing_is_outdone(const struct step *x, mono_ms began)
 {
     const uint64_t trust_ms = x->s->doubt[0] || x->s->trial ? 0 : x->s->settings.doubt_ms;
@@ -267,7 +273,7 @@ void standing_step_outside(const struct step *x, const char *why, const char *pu
     x->t->returns = x->s->phase != PHASE_OUTSIDE;
 }
 
-/* Lets the next failure begin with the first pause, if this holder has run for long enough. */
+/* Resets the back-off after failures if this holder has run for long enough. */
 static void forgive_if_lasted(const struct step *x)
 {
     if (x->t->ran_at && x->now >= x->t->ran_at + PAUSE_MS_MAX) {

@@ -1,33 +1,38 @@
-/* standing.h - whether this host should be in the line, and where. None of it can make two
- * holders. */
+/* standing.h - decides whether this host should be in the lock's queue, give way to another host,
+ * or request the lock. Mutual exclusion does not depend on these decisions. */
 #ifndef RAFTD_SUPERVISOR_RULES_STANDING_H
 #define RAFTD_SUPERVISOR_RULES_STANDING_H
 
 #include "supervisor/rules/step.h"
 
-/* Takes what an answer says about a drain and a pause. */
+/* Records from raftd's answer whether this member is drained and whether the lock is paused. */
 void standing_take_orders(const struct step *x);
-bool standing_is_paused_elsewhere(const struct supervisor *s); /* or on no member */
+/* also true if paused on no member */
+bool standing_is_paused_elsewhere(const struct supervisor *s);
 const char *standing_why_drained(const struct supervisor *s);
 
-/* Takes an EVENT_FITNESS. A host is also unfit while it is drained, and in the pause after a
- * failure. */
+/* Handles an EVENT_FITNESS, and returns whether this host is fit to hold the lock. A host is also
+ * unfit while it is drained, and during the back-off after a failure. */
 struct fitness standing_take_fitness(const struct step *x);
-/* Takes an answer to `hold-lock`. A preferred contestant may ask for the lock. */
+/* Updates this host's standing from an answer to `hold-lock`. A preferred candidate may then
+ * request the lock. */
 void standing_take_answer(const struct step *x);
-/* Has this host to give way to another one, because a check that began at this time has failed? */
+/* Returns true if this host has to give way to a better host, given that its check which started at
+ * `began` has failed. */
 bool standing_is_outdone(const struct step *x, mono_ms began);
 
-/* Notes that this host has had its turn as a holder, and that its check has failed. */
+/* Records that this host has had its turn as a holder, and that its check has failed. */
 void standing_end_trial(const struct step *x);
-/* Forgets that turn, because the check passes on a holder. */
+/* Forgets this host's failed turn as a holder, so that it may be tried again. */
 void standing_open_trial(const struct step *x);
 
-/* After the release, it is outside for this reason. See struct trouble for `public_why`. */
+/* Makes this host leave the queue and wait outside it for the reason `why`. See struct trouble for
+ * `public_why`. */
 void standing_step_outside(const struct step *x, const char *why, const char *public_why);
-/* The same, and it stays there for a pause. */
+/* Like standing_step_outside(), but the host also stays outside the queue for a back-off time. */
 void standing_fail(const struct step *x, const char *why, const char *public_why);
-/* The release is over, and raftctl goes on. */
+/* Prepares the next attempt to get the lock after a release, and starts the back-off if the holder
+ * has failed. */
 void standing_return(const struct step *x);
 
 #endif

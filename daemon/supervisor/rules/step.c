@@ -45,7 +45,8 @@ void step_send(const struct step *x, struct query query)
     step_effect(x, EFFECT_SEND)->query = query;
 }
 
-/* An open question gets no answer on the new link. */
+/* Starts a new connection to raftd. Pending requests are dropped, because they get no answer on
+ * it. */
 void step_connect(const struct step *x)
 {
     struct supervisor *s = x->s;

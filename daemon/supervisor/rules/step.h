@@ -8,23 +8,24 @@
 
 struct step {
     struct supervisor *s;
-    struct tenure *t; /* that of `s` */
+    struct tenure *t; /* the tenure of `s` */
     mono_ms now;
     const struct supervisor_event *in;
     struct supervisor_effects *out;
 };
 
-/* How a claim is got, kept and given back. One question is open at a time. A stream reports changes,
- * and only says when to ask again. */
+/* The operations that acquire, renew and release one kind of claim. One request is pending at a
+ * time. A stream reports changes, which only trigger the next request. */
 struct claim_kind {
-    void (*ask)(const struct step *x); /* opens the stream, too, if none is open */
-    /* An EVENT_ANSWER. False: its trouble ends the link. */
+    void (*ask)(const struct step *x); /* sends the next request, and opens the stream if needed */
+    /* Handles an EVENT_ANSWER. Returns false if the answer is an error that ends the connection. */
     bool (*take)(const struct step *x, enum deadline_verdict *out);
-    /* After each event in PHASE_RELEASING, and when that begins. True: it is over. */
+    /* Advances the release, and returns true when it is over. Called when PHASE_RELEASING begins,
+     * and after each event in that phase. */
     bool (*release)(const struct step *x);
     bool outlasts_link;
     int lost_code, moved_code;
-    uint64_t retry_ms_max; /* between two attempts to connect */
+    uint64_t retry_ms_max; /* maximum time between two attempts to connect */
     const char *what, *holds, *lacks, *asked, *silence, *diagnosis; /* parts of sentences */
     const char *length; /* the setting that makes the claim longer */
 };
@@ -33,11 +34,12 @@ bool step_is_all_ready(const struct tenure *t);
 struct effect *step_effect(const struct step *x, enum effect_type type);
 void step_send(const struct step *x, struct query query);
 void step_connect(const struct step *x);
-void step_disconnect(const struct step *x); /* if there is a link */
-/* Takes an answer that says yes or no. */
+void step_disconnect(const struct step *x); /* does nothing if there is no connection */
+/* Applies raftd's answer that grants or denies the claim to the deadline, and returns what the
+ * answer means for the program. */
 enum deadline_verdict step_take_claim(const struct step *x);
 
-/* As snprintf(), for a text that may be cut. */
+/* Formats like snprintf(), for a text that may be truncated. */
 void step_print(char *text, size_t size, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 #define STEP_PRINT(array, ...) step_print(array, sizeof(array), __VA_ARGS__)

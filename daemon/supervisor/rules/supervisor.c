@@ -1,4 +1,5 @@
-/* The phases. A step first takes its event, and then does what the phase needs. */
+/* supervisor.c - the supervisor's state machine. A step first handles its event, and then does the
+ * work of the current phase. */
 #include "supervisor/rules/supervisor.h"
 
 #include <string.h>
@@ -12,7 +13,8 @@
 #include "supervisor/rules/words.h"
 
 enum {
-    PREPARE_MS = 250, /* for a resource that needs its linger time of the claim to start */
+    /* added to a resource's linger time, which the claim must cover at the start */
+    PREPARE_MS = 250,
     SLOW_STOP_MS = 250,
 };
 
@@ -50,7 +52,8 @@ static void begin_tenure(struct supervisor *s)
     }
 }
 
-/* Does the claim get the timing of a short TTL? A lock's TTL counts before raftd raises it. */
+/* Returns true if the claim gets the timing of a short TTL. For a lock, the configured TTL counts,
+ * even if raftd raises it. */
 static bool is_short(const struct supervisor_settings *settings)
 {
     return settings->kind != &claim_of_lock || ttl_is_short(settings->ttl_ms);
@@ -64,7 +67,7 @@ void supervisor_init(struct supervisor *s, const struct supervisor_settings *set
     begin_tenure(s);
 }
 
-/* ---- Ways into PHASE_STOPPING. The first reason counts ---- */
+/* ---- Transitions into PHASE_STOPPING. Only the first reason is kept ---- */
 
 static bool is_stopped(const struct supervisor *s)
 {
@@ -76,7 +79,8 @@ static bool is_program(const struct step *x)
     return x->in->resource == x->s->settings.resources_count - 1;
 }
 
-/* True: the caller has to give the reason. A program whose children still end can be stopped,
+/* Enters PHASE_STOPPING. Returns true if this is the first stop, in which case the caller has to
+ * set the reason. A program that has exited, but whose children are still ending, can be stopped,
  * too. */
 static bool stop(const struct step *x)
 {
@@ -93,7 +97,8 @@ static bool stop(const struct step *x)
     return is_first;
 }
 
-/* Nothing is renewed any more. `why` is as for words_end_claim(). */
+/* Records that the claim is lost, which ends the renewals, and stops the resources. `why` is as for
+ * words_end_claim(). */
 static void lose(const struct step *x, const char *why)
 {
     deadline_lose(&x->t->deadline);
@@ -102,14 +107,16 @@ static void lose(const struct step *x, const char *why)
     }
 }
 
-/* Stops the resources for a planned move. `fate` and `why` are as for words_end_claim(). */
+/* Records a planned move as the reason for the stop. `fate` and `why` are as for
+ * words_end_claim(). */
 static void move(const struct step *x, enum fate fate, const char *why)
 {
     x->t->is_moving = true;
     words_end_claim(x, fate, why);
 }
 
-/* It returns at once, to the end of the line. */
+/* Stops the resources in favor of a host whose check may pass. The candidate immediately rejoins
+ * the queue, in last place. */
 static void give_way(const struct step *x, const char *why)
 {
     if (stop(x)) {
@@ -120,8 +127,9 @@ static void give_way(const struct step *x, const char *why)
     }
 }
 
-/* A holder that has never been ready returns to the line, even if it is no service. A new raftctl
- * would not know that this host has had its turn. */
+/* Gives up the lock because the check has failed. A holder that has never been ready rejoins the
+ * queue even if it is not a service, because a new raftctl would not know that this host has had
+ * its turn. */
 static void give_up_for_check(const struct step *x)
 {
     if (!stop(x)) {
@@ -139,7 +147,8 @@ static void give_up_for_check(const struct step *x)
 
 /* ---- Events of the process ---- */
 
-/* For a holder without CMD, a signal is the ordinary end, also during its start. */
+/* Handles a signal that arrives before the program has started, by stopping. For a holder without a
+ * command, a signal is the normal way to end, even during its start. */
 static void on_signal(const struct step *x)
 {
     rd_assert(!supervisor_has_program(x->s));
@@ -152,8 +161,8 @@ static void on_signal(const struct step *x)
     x->s->outcome.status = 128 + x->in->signal;
 }
 
-/* The copy may be older than the start of a resource, so each one that can be left is stopped
- * (S4). */
+/* Cleans up after raftctl has died. The guardian's copy of the state may predate the start of a
+ * resource, so every resource that could have survived is stopped (S4). */
 static void on_orphaned(const struct step *x)
 {
     struct tenure *t = x->t;
@@ -192,9 +201,12 @@ static void on_fitness(const struct step *x)
     }
 }
 
-/* A longer grace makes SIGTERM earlier, which could end a claim while raftd is away. So the
- * deadline gets it with the next answer. The next question has the new note. Only the answer to an
- * entry says that the note is stored, and a planned move needs it to wait for a first --ready. */
+/* Applies the settings of a reload. The deadline gets a new grace period only with the next answer,
+ * because a longer one makes SIGTERM earlier, which could end a claim while raftd is away.
+ *
+ * The next request carries the new status record. A standby that gains --ready repeats
+ * `enter-lock`, because only that answer confirms that the record is stored, and a planned move
+ * needs the record to wait for a first --ready. */
 static void on_reload(const struct step *x)
 {
     const struct new_settings *next = &x->in->reload;
@@ -232,8 +244,9 @@ static void mind_wait(const struct step *x)
     }
 }
 
-/* The enforcers do not depend on this timer. During a stop, only they mind the deadline: a late
- * renewal still gives the program more of its grace. */
+/* Checks the timeout of the wait and the deadline of the claim. The enforcers do not depend on this
+ * timer. During a stop only they watch the deadline, so a late renewal still gives the program more
+ * of its grace period. */
 static void on_timer(const struct step *x)
 {
     if (x->s->phase <= PHASE_WAITING) {
@@ -243,8 +256,8 @@ static void on_timer(const struct step *x)
     }
 }
 
-/* ---- Events of the link. In PHASE_RELEASING, only the claim's `release` reads its
- * troubles ---- */
+/* ---- Events of the connection. In PHASE_RELEASING, only the claim's `release` handles its errors
+ * ---- */
 
 static void on_link_up(const struct step *x)
 {
@@ -303,7 +316,8 @@ static void mind_standing(const struct step *x)
     }
 }
 
-/* Decides on a failed check, when raftd has answered. */
+/* Decides after a failed check, once raftd has answered, whether the holder gives up the lock or
+ * keeps it as the last resort. */
 static void mind_failure(const struct step *x)
 {
     if (x->t->failure != FAILURE_IS_SENT || x->in->answer.to != QUERY_HOLD_LOCK ||
@@ -328,7 +342,8 @@ static void start_anew(const struct step *x)
     }
 }
 
-/* A holder that is stopping finishes its stop. raftd is told at once, because the command waits. */
+/* Applies the start or end of `raftctl pause` to a holder. A holder that is stopping finishes its
+ * stop. The change is reported to raftd at once, because the command waits for it. */
 static void mind_pause(const struct step *x)
 {
     const struct supervisor *s = x->s;
@@ -343,7 +358,7 @@ static void mind_pause(const struct step *x)
         start_anew(x);
     }
     (void)step_effect(x, EFFECT_PAUSE);
-    if (supervisor_has_program(s)) { /* otherwise this step may have the note of the start */
+    if (supervisor_has_program(s)) { /* otherwise this step may print the start message */
         STEP_NOTE(x, "%s", t->is_paused ? s->paused : "the pause has ended");
     }
     deadline_wake(&t->deadline);
@@ -376,7 +391,8 @@ static void on_answer(const struct step *x)
 
 /* ---- Events of resources ---- */
 
-/* raftd is told at once, so that no view says `held` for a service that is down. */
+/* Records why a resource is not ready ("" if it is ready again). A change is reported to raftd at
+ * once, so that no view says `held` for a service that is down. */
 static void take_ailment(const struct step *x, const char *why)
 {
     if (!why[0] && x->t->ailing != x->in->resource) {
@@ -386,7 +402,7 @@ static void take_ailment(const struct step *x, const char *why)
     x->t->public_ailment = why[0] ? x->in->trouble.public_why : NULL;
     if (strncmp(why, x->t->ailment, sizeof x->t->ailment - 1) != 0) {
         STEP_PRINT(x->t->ailment, "%s", why);
-        /* Without the program, this step has the note of the start. */
+        /* Before the program has started, this step prints the start message instead. */
         if (supervisor_has_program(x->s) && !x->in->is_told) {
             STEP_NOTE(x, "%s", why[0] ? why : "the units run");
         }
@@ -403,15 +419,15 @@ static void on_up(const struct step *x)
     x->t->unready[x->in->resource] = x->in->is_starting;
     if (x->in->trouble.text) {
         take_ailment(x, x->in->trouble.text);
-        /* another one may have had the reason */
+        /* the recorded reason may belong to another resource */
         if (x->t->runs && !was_ready && step_is_all_ready(x->t)) {
             deadline_wake(&x->t->deadline);
         }
     }
 }
 
-/* The renewals continue, so the program has its whole grace. If its stop takes time, raftd learns of
- * the failure meanwhile. */
+/* Handles a failed resource by stopping all resources. The renewals continue, so that the program
+ * has its whole grace period. If the stop is slow, raftd learns of the failure meanwhile. */
 static void on_failed(const struct step *x)
 {
     const struct trouble *trouble = &x->in->trouble;
@@ -433,8 +449,9 @@ static void on_failed(const struct step *x)
     deadline_ask_by(&x->t->deadline, x->now + SLOW_STOP_MS);
 }
 
-/* The holder is no longer ready, and asks raftd for a better host. With --ready it leaves once in
- * any case, because that script runs only on a standby. */
+/* Handles a holder's check that has failed too often: the holder is no longer ready, and asks raftd
+ * for a better host. With --ready it gives up the lock once in any case, because that script runs
+ * only on a standby. */
 static void take_failure(const struct step *x)
 {
     struct tenure *t = x->t;
@@ -453,7 +470,8 @@ static void take_failure(const struct step *x)
     }
 }
 
-/* A doubtful holder that gives way has not had its whole turn. */
+/* Handles a failed check on a holder, which may have to give way to a better host. If the check had
+ * already failed on the standby, giving way does not count as this host's turn. */
 static void on_ails(const struct step *x)
 {
     if (x->in->has_failed && !is_stopped(x->s)) {
@@ -466,7 +484,8 @@ static void on_ails(const struct step *x)
     }
 }
 
-/* It stays in PHASE_STOPPING, and so the lock stays here (S3, S4). */
+/* Handles a resource that does not stop, by warning and reporting it to raftd. The supervisor stays
+ * in PHASE_STOPPING, so this host keeps the lock (S3, S4). */
 static void on_stuck(const struct step *x)
 {
     const struct deadline *d = &x->t->deadline;
@@ -493,7 +512,8 @@ static void on_expired(const struct step *x)
     lose(x, x->in->trouble.text);
 }
 
-/* The next renewal names no group, and is sent at once (S5). */
+/* Handles a resource that has left the control group. A renewal that no longer binds the lease to
+ * the group is sent at once (S5). */
 static void on_escaped(const struct step *x)
 {
     x->t->has_escaped = true;
@@ -518,7 +538,8 @@ static void on_down(const struct step *x)
 
 /* ---- What each phase does after an event ---- */
 
-/* S3: this goes on while resources start and stop. Outside the line, the lease keeps the reason. */
+/* Returns true if the lease has to be renewed now. Renewals continue while resources start and stop
+ * (S3). Outside the queue, the lease keeps the record of why this host is unfit. */
 static bool renews(const struct supervisor *s)
 {
     if (s->phase == PHASE_OUTSIDE) {
@@ -553,7 +574,8 @@ static void talk(const struct step *x)
     }
 }
 
-/* S2. A resource that lingers has to be gone or silent before the claim ends. */
+/* Returns true if enough of the claim is left to start the resource. A resource that lingers has to
+ * be gone or silent before the claim ends (S2). */
 static bool has_time_for(const struct step *x, const struct resource_traits *traits)
 {
     const struct deadline *d = &x->t->deadline;
@@ -585,7 +607,8 @@ static void start_next(const struct step *x)
     }
 }
 
-/* raftd hears of it if a step-down waits for that. */
+/* Records the moment at which all resources are ready. This is reported to raftd at once if a
+ * step-down waits for it. */
 static void notice_readiness(const struct step *x)
 {
     if (!x->t->runs && step_is_all_ready(x->t)) {
@@ -626,7 +649,8 @@ static void release(const struct step *x)
     }
 }
 
-/* A dead contestant would block the line when its turn comes. So each place has a guardian. */
+/* Starts a guardian for each new place in the queue, because a dead candidate would block the queue
+ * when its turn comes. */
 static void guard_place(const struct step *x)
 {
     if (x->s->phase <= PHASE_WAITING && x->s->guarded != x->t->entered) {
@@ -661,7 +685,7 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
     takers[in->type](&x);
     facts_follow(&x);
     for (enum phase phase = PHASE_STARTING; phase < PHASE_DONE; phase++) {
-        if (s->phase == phase) { /* it may lead into a later one */
+        if (s->phase == phase) { /* the work of a phase may lead into a later phase */
             duties[phase](&x);
         }
     }

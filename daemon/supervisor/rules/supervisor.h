@@ -27,21 +27,23 @@ enum { SUPERVISOR_RESOURCES_MAX = 72 };
 
 enum phase {
     PHASE_OUTSIDE,   /* this host could not hold the resources, or that is not known yet */
-    PHASE_WAITING,   /* for the claim */
-    PHASE_STARTING,  /* one resource after the other */
-    PHASE_ACTIVE,    /* all are up */
-    PHASE_STOPPING,  /* one resource after the other */
-    PHASE_RELEASING, /* all are down, and raftd is told */
+    PHASE_WAITING,   /* waiting for the claim */
+    PHASE_STARTING,  /* starting one resource after the other */
+    PHASE_ACTIVE,    /* all resources are up */
+    PHASE_STOPPING,  /* stopping one resource after the other */
+    PHASE_RELEASING, /* all resources are down, and the claim is being released */
     PHASE_DONE,      /* `outcome` is final */
 };
 
 enum resource_state { RESOURCE_DOWN, RESOURCE_STARTING, RESOURCE_UP, RESOURCE_STOPPING };
 
-struct resource_traits { /* what ends it if raftctl is dead */
-    uint32_t linger_ms;  /* the kernel does, so long after the last process; 0: it ends with them.
-                          * With a short TTL, it also does at deadline_kill_at() */
-    bool outlasts_group; /* an empty control group proves nothing about it */
-    /* It does not fail in a pause. Afterwards it is not ready until its next EVENT_UP */
+struct resource_traits { /* how a resource ends if raftctl is dead */
+    /* the kernel ends it this long after the last process; 0 if it ends with the processes. With a
+     * short TTL, the kernel also does so at deadline_kill_at() */
+    uint32_t linger_ms;
+    bool outlasts_group; /* it may still be up when the control group is empty */
+    /* The resource does not fail while the lock is paused. Afterwards it is not ready until its
+     * next EVENT_UP */
     bool is_watched;
 };
 
@@ -50,97 +52,103 @@ extern const struct claim_kind claim_of_leadership, claim_of_lock;
 
 struct supervisor_settings {
     const struct claim_kind *kind;
-    uint64_t ttl_ms;           /* of a lock */
+    uint64_t ttl_ms;           /* the TTL of a lock */
     uint64_t grace_ms;         /* from SIGTERM to SIGKILL after a failure or a lost claim */
-    uint64_t planned_grace_ms; /* the same in a planned stop, if it is longer */
-    uint64_t wait_ms;          /* for the claim; UINT64_MAX: no limit */
+    uint64_t planned_grace_ms; /* replaces grace_ms in a planned stop, if it is longer */
+    uint64_t wait_ms;          /* how long to wait for the claim; UINT64_MAX for no limit */
     bool tries_once;           /* the wait also ends when another client has the claim */
-    bool stays;                /* instead of an exit with 75, it returns to the line */
+    bool stays;                /* rejoin the queue instead of exiting with status 75 */
     bool follows_start;        /* a standby soon learns that the holder is no longer starting */
     bool consults; /* before a planned move, a standby runs --ready or asks its provider (A10) */
-    uint64_t prefer_ms;  /* in the line, after which a preferred member asks for the lock */
-    uint64_t doubt_ms;   /* the age that a standby's check may have; 0: standbys are not checked */
+    uint64_t prefer_ms;  /* time in the queue after which a preferred member requests the lock */
+    uint64_t doubt_ms;   /* maximum age of a standby's check; 0 if standbys are not checked */
     bool follows_leader; /* the lock belongs on the member that leads */
-    bool has_ready;      /* --ready may keep all hosts out of the line */
-    bool has_cpu_quota;  /* raftctl's control group has, so the program can use up its time */
+    bool has_ready;      /* --ready may keep all hosts out of the queue */
+    bool has_cpu_quota;  /* raftctl's control group has a CPU quota, which the program can use up */
     bool has_priority;   /* raftctl has the nice value of the shipped units, or a better one */
     struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t resources_count;
     const char *program, *socket; /* for messages */
-    const char *absent;           /* why the program cannot be run now; NULL: it can */
+    const char *absent;           /* why the program cannot be run now; NULL if it can */
 };
 
-struct tenure { /* all that belongs to one place in the line, and so to one fence */
+struct tenure { /* the state of one place in the queue, and so of one fencing token */
     struct deadline deadline;
-    uint64_t lease;   /* 0: none yet */
-    uint64_t entered; /* the revision at which its key was written; 0: not yet */
+    uint64_t lease;   /* 0 if there is none yet */
+    uint64_t entered; /* the revision at which the candidate's key was written; or 0 */
     uint64_t term;    /* these three are from the last answer */
     uint32_t node;
     char cluster_id[64];
     bool is_asked, is_awaited; /* as in struct answer */
     bool leads;                /* as in the last EVENT_FITNESS */
-    struct retry request;      /* when it may ask for the lock again because its member leads */
-    char stop_limit[64];       /* the same; "": none */
-    bool is_served_elsewhere;  /* the same */
-    uint64_t attach_timeouts;  /* the same, but it does not shrink */
-    bool is_paused;     /* the lock is tied to this member, and the operator runs the service */
-    bool has_waited;    /* behind another holder */
-    bool is_replaced;   /* the lock is lost, and the next holder may be starting */
-    mono_ms fit_since;  /* in the line, and with the present result of the check */
-    mono_ms outdone_at; /* since then, and since its start, a better one waits; 0: none does */
+    struct retry request;      /* back-off of the requests to move the lock to the leading member */
+    char stop_limit[64];       /* as in struct answer; "" if none */
+    bool is_served_elsewhere;  /* as in struct answer */
+    uint64_t attach_timeouts;  /* as in struct answer, but never decreases */
+    bool is_paused;    /* the lock is paused on this member, and the operator runs the service */
+    bool has_waited;   /* this host has waited behind another holder */
+    bool is_replaced;  /* the lock is lost, and the next holder may be starting */
+    mono_ms fit_since; /* since when the host is in the queue with the current check result */
+    /* since when a better candidate waits, not updated after the start; 0 if none */
+    mono_ms outdone_at;
 
-    /* The check of a holder without a program has failed. raftd is asked for a better host */
+    /* Progress of asking raftd for a better host, after the check of a holder without a program has
+     * failed */
     enum { FAILURE_NONE, FAILURE_IS_NEW, FAILURE_IS_SENT, FAILURE_IS_BORNE } failure;
     char failure_why[512];
 
-    uint64_t choice, confirmed; /* as in struct answer; the last one that it has confirmed */
-    bool has_consulted;         /* or does so now, because it is about to ask for the lock */
-    bool told_delay;            /* of that request, after failures on this member */
+    /* as in struct answer; the last choice that this host has confirmed */
+    uint64_t choice, confirmed;
+    bool has_consulted; /* the consultation that precedes a request for the lock has begun */
+    bool told_delay;    /* the delay of that request after failures was printed */
 
-    enum { VALUE_IS_SET, VALUE_IS_NEW, VALUE_IS_SENT } value; /* of the key, after a reload */
-    bool told_value;                                          /* raftd has refused it */
+    /* state of the key's value after a reload */
+    enum { VALUE_IS_SET, VALUE_IS_NEW, VALUE_IS_SENT } value;
+    bool told_value; /* raftd has refused the new value */
 
     enum resource_state resources[SUPERVISOR_RESOURCES_MAX];
-    uint32_t started;                       /* the number of resources that were told to start */
-    bool unready[SUPERVISOR_RESOURCES_MAX]; /* it is up, and starts or restarts */
-    char ailment[256];                      /* why one of them does; "": no reason is known */
-    const char *public_ailment;             /* as `public_why` in struct trouble */
-    uint32_t ailing;                        /* the number of that one */
-    bool runs;                              /* all were ready, */
-    mono_ms ran_at;                         /* at this time */
-    char stuck[256];                        /* see EVENT_STUCK; "": it is not */
-    struct deadline alarm; /* only its questions count: see supervisor_raises_alarm() */
-    uint64_t alarm_lease;  /* 0: none yet */
-    bool has_escaped;      /* one has left the control group */
-    bool is_orphan;        /* see EVENT_ORPHANED */
-    bool returns;          /* to PHASE_OUTSIDE, after the release */
-    bool has_failed;       /* and it pauses there */
-    mono_ms stopped_at;    /* when the program was stopped against its will; 0: it was not */
-    bool is_moving;        /* a planned move is the reason for the stop */
-    bool was_killed;       /* that stop needed SIGKILL */
+    uint32_t started; /* the number of resources whose start has begun */
+    /* the resource is up, but still starting or restarting */
+    bool unready[SUPERVISOR_RESOURCES_MAX];
+    char ailment[256];          /* why a resource is not ready; "" if no reason is known */
+    const char *public_ailment; /* as `public_why` in struct trouble */
+    uint32_t ailing;            /* the index of that resource */
+    bool runs;                  /* all resources have become ready */
+    mono_ms ran_at;             /* when `runs` became true */
+    char stuck[256];            /* see EVENT_STUCK; "" if no resource is stuck */
+    struct deadline alarm;      /* only schedules requests: see supervisor_raises_alarm() */
+    uint64_t alarm_lease;       /* 0 if there is none yet */
+    bool has_escaped;           /* a resource has left the control group */
+    bool is_orphan;             /* see EVENT_ORPHANED */
+    bool returns;               /* return to PHASE_OUTSIDE after the release */
+    bool has_failed;            /* wait there for a back-off time */
+    mono_ms stopped_at;         /* when the supervisor began to stop the program; 0 if it did not */
+    bool is_moving;             /* a planned move is the reason for the stop */
+    bool was_killed;            /* that stop needed SIGKILL */
     enum ending ending;
-    mono_ms cause_at;   /* when the cause of a present trouble was last replaced */
+    mono_ms cause_at;   /* when the cause of a current failure was last replaced */
     bool has_end_cause; /* the facts say why this run ends */
     mono_ms release_by;
-    bool has_sent_release; /* on this link */
+    bool has_sent_release; /* the release was sent on this connection */
 };
 
 struct outcome {
-    int code;   /* negative: an error with a message; 0: the program has ended by itself */
+    int code;   /* a negative error with a message; 0 if the program has ended by itself */
     int status; /* the exit status */
-    int signal; /* raftctl has to end by this signal; 0: none */
+    int signal; /* the signal by which raftctl has to end; 0 if none */
     uint32_t leader;
     bool is_routine;
     char message[SUPERVISOR_TEXT_SIZE];
 };
 
-enum trial {             /* of this host as a holder, since a check has last passed on any holder */
-             TRIAL_OPEN, /* it has not had its turn, or its check has recovered since then */
-             TRIAL_FAILED,  /* its check has failed */
-             TRIAL_REFUTED, /* its check has passed only while it waited, so that proves nothing */
+enum trial { /* how this host has done as a holder, since a check last passed on any holder */
+             TRIAL_OPEN,   /* it has not had its turn, or its check has recovered since then */
+             TRIAL_FAILED, /* its check has failed */
+             /* its check has passed only as a standby, so passing there proves nothing */
+             TRIAL_REFUTED,
 };
 
-struct supervisor { /* read only, outside this directory */
+struct supervisor { /* read-only outside this directory */
     struct supervisor_settings settings;
     enum phase phase;
     struct tenure tenure;
@@ -148,46 +156,51 @@ struct supervisor { /* read only, outside this directory */
     struct instance_facts facts; /* only the cause and what belongs to it: see facts.h */
     mono_ms began;
     bool is_short;    /* the claim has the timing of a short TTL */
-    uint64_t guarded; /* the entry that the last EFFECT_GUARD was for */
+    uint64_t guarded; /* the value of `entered` at the last EFFECT_GUARD */
 
     enum { LINK_CLOSED, LINK_OPENING, LINK_OPEN } link;
     bool has_stream;
     struct retry retry;
 
-    /* What is known about the wait */
-    bool has_to_wait;  /* raftd has answered no */
-    bool is_taken;     /* its last answer named another holder, or another node as the leader */
+    /* The state of the wait for the claim */
+    bool has_to_wait;  /* raftd has denied the claim */
+    bool is_taken;     /* raftd's last answer named another holder, or another node as the leader */
     bool is_duplicate; /* as in the last answer */
-    uint32_t leader;   /* 0: none is known */
-    char where[1024];  /* raftd's reason, as part of a sentence; "": none yet */
-    char missing[SUPERVISOR_TEXT_SIZE];                /* why raftd does not answer; "": it does */
-    bool told_missing, told_waiting, told_doubt, told; /* by a note; the last: by any */
+    uint32_t leader;   /* 0 if no leader is known */
+    char where[1024];  /* raftd's reason, as part of a sentence; "" if there is none yet */
+    char missing[SUPERVISOR_TEXT_SIZE]; /* why raftd does not answer; "" if it does */
+    /* which messages were printed; the last: any of them */
+    bool told_missing, told_waiting, told_doubt, told;
 
-    /* Its standing (standing.h) */
-    char unfit[1024];         /* why this host stays outside; "": it does not */
+    /* This host's standing in the queue (standing.h) */
+    char unfit[1024];         /* why this host stays outside the queue; "" if it does not */
     const char *public_unfit; /* as `public_why` in struct trouble */
-    char doubt[256];          /* as in the last EVENT_FITNESS; "": none */
-    char leftover[256];       /* the same */
-    bool is_proven;           /* its check has passed while it waited */
+    char doubt[256];          /* why the check fails on this host; "" if it does not */
+    char leftover[256];       /* as in the last EVENT_FITNESS; "" if none */
+    bool is_proven;           /* the check has passed while this host was a standby */
     enum trial trial;
     bool is_drained;
-    char paused[640]; /* as `pause` of the last answer; "": none */
+    char paused[640]; /* `pause` of the last answer; "" if the lock is not paused */
     bool is_paused_here;
-    uint64_t consultation, consulted; /* the numbers of the last one that has begun, and ended */
-    struct retry pause;               /* after a failure; `at` is 0 when it is over */
+    /* the numbers of the last consultation that has begun, and that has ended */
+    uint64_t consultation, consulted;
+    struct retry pause; /* the back-off after a failure; `at` is 0 when it is over */
 };
 
 void supervisor_init(struct supervisor *s, const struct supervisor_settings *settings, mono_ms now);
 
-/* Not in PHASE_DONE. `out` is overwritten. */
+/* Handles one event, and overwrites `out` with the effects that the caller has to perform. Must not
+ * be called in PHASE_DONE. */
 void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_event *in,
                      struct supervisor_effects *out);
 
-/* When EVENT_TIMER is needed. It also has to follow each group of other events. */
+/* Returns the time at which the supervisor needs its next EVENT_TIMER. That event also has to
+ * follow each group of other events. */
 mono_ms supervisor_due(const struct supervisor *s);
 
-/* The longest sleep that still shows a stall. raftctl cannot see for how long an answer has waited
- * for it, so it has to wake up while a question is open. UINT64_MAX: no limit. */
+/* Returns the longest sleep in ms that still lets raftctl detect its own stall, or UINT64_MAX for
+ * no limit. raftctl cannot see how long an answer has been waiting to be read, so it has to wake up
+ * while a request is pending. */
 static inline uint64_t supervisor_sleep_ms_max(const struct supervisor *s)
 {
     const struct deadline *d = &s->tenure.deadline;
@@ -202,12 +215,14 @@ static inline uint64_t supervisor_planned_grace_ms(const struct supervisor *s)
     return max_u64(s->settings.planned_grace_ms, s->settings.grace_ms);
 }
 
-/* Returns what raftd is told about this instance. The caller adds the facts from the options. */
+/* Returns the status of this instance that is reported to raftd. The caller adds the facts from the
+ * options. */
 struct instance_facts supervisor_facts(const struct supervisor *s);
 
-/* As keepalived calls it: MASTER, BACKUP or FAULT. NULL: it is changing. */
+/* Returns this host's role in keepalived's terms: MASTER, BACKUP or FAULT. Returns NULL during a
+ * transition. */
 const char *supervisor_role(const struct supervisor *s);
-/* One line for people: whether this host holds or waits, and why. */
+/* Writes one human-readable line to `text`: whether this host holds the claim or waits, and why. */
 void supervisor_describe(const struct supervisor *s, char *text, size_t size);
 
 static inline const char *supervisor_program_name(const struct supervisor *s)
@@ -215,21 +230,23 @@ static inline const char *supervisor_program_name(const struct supervisor *s)
     return s->settings.program ? s->settings.program : "The holder";
 }
 
-/* S6. The lock is lost, and a resource does not stop. A note with a new lease says so. */
+/* Returns true if the lock is lost while a resource fails to stop. The supervisor then reports that
+ * in a status record with a new lease (S6). */
 static inline bool supervisor_raises_alarm(const struct supervisor *s)
 {
     return s->phase == PHASE_STOPPING && s->tenure.deadline.lost && s->tenure.stuck[0] &&
            s->settings.kind == &claim_of_lock;
 }
 
-/* Is raftd about to store what a reload has changed? */
+/* Returns true if raftd is about to store the lock's value that a reload has changed. */
 static inline bool supervisor_is_storing(const struct supervisor *s)
 {
     return s->tenure.value != VALUE_IS_SET && !s->tenure.told_value && s->link == LINK_OPEN &&
            s->phase != PHASE_OUTSIDE && s->phase < PHASE_STOPPING;
 }
 
-/* Was the last resource told to start? From then on, the claim is never sought again. */
+/* Returns true once the start of the last resource, the program, has begun. From then on, the claim
+ * is never sought again. */
 static inline bool supervisor_has_program(const struct supervisor *s)
 {
     return s->tenure.started == s->settings.resources_count;

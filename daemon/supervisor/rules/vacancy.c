@@ -2,7 +2,8 @@
 
 enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5, SILENT_MS = 1000, SHUN_MS = 10000 };
 
-/* A hand-over must be fast. */
+/* Returns the initial state for probing an address. After a handover the probes are fewer or closer
+ * together, because a handover must be fast. */
 struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now)
 {
     return (struct vacancy){.began = now,
@@ -10,7 +11,8 @@ struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now)
                             .pause_ms = is_hand_over ? BRIEF_MS : PAUSE_MS};
 }
 
-/* The time of the probe counts, because a process that was paused reads the answer late. */
+/* Returns the next step in probing an address. An answer is dated by the time of its probe, because
+ * a process that was paused reads the answer late. */
 enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now)
 {
     if (is_answered && v->probed_at >= v->began + VACANCY_DOUBT_MS) {

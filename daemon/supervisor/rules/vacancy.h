@@ -15,18 +15,21 @@ enum vacancy_step { VACANCY_WAIT, VACANCY_PROBE, VACANCY_FREE, VACANCY_TAKEN };
 
 struct vacancy {
     uint64_t began, probed_at;
-    uint64_t due; /* of the next step */
+    uint64_t due; /* time of the next step */
     uint32_t probes_left, pause_ms;
     uint64_t shunned_until, silent_at;
 };
 
-/* `is_hand_over`: raftctl has waited behind the previous holder. `is_short`: the TTL is. */
+/* Returns the initial state for probing whether an address is unused. `is_hand_over` says that
+ * raftctl has waited behind the previous holder, and `is_short` that the TTL is short. */
 struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now);
-/* `is_answered`: since the last step. */
+/* Returns what to do next: wait, send a probe, or treat the address as free or taken. `is_answered`
+ * says that a probe was answered since the last step. */
 enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now);
 
-/* After VACANCY_TAKEN, raftctl stays out of the line while its probes are answered. But only for a
- * while: the answers may come from a later holder, which needs a standby. */
+/* After VACANCY_TAKEN, these start and test the period in which raftctl stays out of the queue
+ * because its probes are still answered. The period is limited, because the answers may come from a
+ * later holder, which needs a standby. */
 void vacancy_shun(struct vacancy *v, uint64_t now);
 bool vacancy_is_shunned(struct vacancy *v, bool is_answered, uint64_t now);
 

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/human.h"
 
-/* ---- Notes ---- */
+/* ---- Progress messages ---- */
 
 bool words_is_refused(const struct supervisor *s)
 {
@@ -23,7 +23,8 @@ static const char *why_waiting(const struct supervisor *s)
     return last[0] ? last : s->settings.kind->silence;
 }
 
-/* A missing program may still be installed until the wait ends, so this is only a warning. */
+/* Records that a message about the wait was printed. The first time, it also warns if the program
+ * is missing. That is no error, because the program may still be installed before the wait ends. */
 static void has_told(const struct step *x)
 {
     const struct supervisor_settings *settings = &x->s->settings;
@@ -134,7 +135,8 @@ void words_fail(const struct step *x, const struct trouble *trouble)
     STEP_PRINT(o->message, "%s", trouble->text ? trouble->text : "");
 }
 
-/* Scripts take 124 for "it runs on another host", so only raftd's answer justifies that status. */
+/* Sets the outcome for a wait that has timed out. Scripts read status 124 as "it runs on another
+ * host", so that status is used only if raftd has said so. */
 void words_waited_enough(const struct step *x)
 {
     struct supervisor *s = x->s;
@@ -147,7 +149,7 @@ void words_waited_enough(const struct step *x)
                human_duration_text(x->now - s->began).text, why_waiting(s));
 }
 
-/* Says that raftctl did not run, and which setting helps. */
+/* Writes to `why` that raftctl got no processor time for `ms`, and which setting helps. */
 static void explain_stall(const struct supervisor_settings *settings, uint64_t ms, char *why,
                           size_t size)
 {
@@ -219,7 +221,8 @@ void words_end_claim(const struct step *x, enum fate fate, const char *why)
     }
 }
 
-/* Names the setting that has kept the program from using its grace. */
+/* Appends to the outcome's message the setting that has cut the program's grace period short, if
+ * any. */
 static void append_limit(const struct step *x)
 {
     char *message = x->s->outcome.message;
@@ -232,7 +235,8 @@ static void append_limit(const struct step *x)
     }
 }
 
-/* If it has ended before it was stopped, its own exit status counts. */
+/* Completes the outcome when the program has ended. If it ended before the supervisor stopped it,
+ * its own exit status is used. */
 void words_program_is_down(const struct step *x)
 {
     if (!x->t->stopped_at) {
