@@ -9,12 +9,14 @@
 
 #include <stdint.h>
 
-/* Both are false if the file system does not say. */
+/* These return true if the file shares blocks with a copy, and if its file system never overwrites
+ * a block in place. Both return false if the file system does not say. */
 bool store_blocks_are_shared(int fd);
 bool store_blocks_are_copied_on_write(int fd);
 
-/* Gives the file blocks of its own, if it has at most `bytes_max` and the file system can do that.
- * Returns 0 in either case, or the code of a stop (long_work.h). */
+/* Copies the blocks that the file shares with another file, if the file has at most `bytes_max`
+ * bytes and the file system supports that. Returns 0 whether or not it did so, or the negative code
+ * with which the progress callback stopped the work (long_work.h). */
 int store_blocks_unshare(int fd, uint64_t bytes_max);
 
 #endif

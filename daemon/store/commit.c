@@ -16,7 +16,7 @@ static bool has_journal(const struct store_committer *r)
 
 /* ---- Commits to LMDB ---- */
 
-/* 0 stops it. In each case it is no longer readable. */
+/* Arms the commit timer for `ms`, or stops it if `ms` is 0. Either clears a pending expiry. */
 static void set_timer(const struct store_committer *r, long ms)
 {
     const struct itimerspec time = {.it_value = {ms / 1000, ms % 1000 * 1000000}};
@@ -36,7 +36,8 @@ static void commit_tail(struct store_committer *r, struct store_commit commit)
     store_writer_submit(&r->writer, &commit);
 }
 
-/* Acknowledged entries that do not fit into LMDB would prevent the next start. */
+/* Returns true if LMDB has space for the tails and the current batch. Acknowledged entries that do
+ * not fit into LMDB would prevent the next start. */
 static bool fits_lmdb(const struct store_committer *r)
 {
     uint64_t need = r->writing.need + r->gathering.need + r->need +
@@ -45,8 +46,9 @@ static bool fits_lmdb(const struct store_committer *r)
     return r->batch.entries_count == 0 || need <= store_writer_room(&r->writer);
 }
 
-/* The number of a direct batch is never in the journal. So the replay of an older data.mdb stops
- * there, and leaves no hole. If space is short, the tail goes first, because its trims free pages. */
+/* Commits the current batch directly to LMDB, together with the tail. The batch takes a number that
+ * is never in the journal, so that the replay onto an older data.mdb stops there and leaves no
+ * hole. If space is short, the tail is committed alone first, because its trims free pages. */
 static void commit_direct(struct store_committer *r)
 {
     if (r->gathering.tail.has_changes && !fits_lmdb(r)) {
@@ -77,8 +79,9 @@ static void commit_if_due(struct store_committer *r)
 
 /* ---- Batches ---- */
 
-/* On the journal thread. The loop thread changes `next` only when no batch is here. A batch that
- * only trims is synced like any other, because the node judges its disk by the time of each. */
+/* Writes and syncs one batch, on the journal thread. The loop thread changes `next` only while this
+ * thread has no batch. A batch that only trims is synced too, because the node evaluates the health
+ * of its disk by the duration of each batch. */
 static int sync_journal(void *committer, const void *batch)
 {
     struct store_committer *r = committer;
@@ -95,14 +98,16 @@ static bool fits_journal(const struct store_committer *r)
     return has_journal(r) && r->pages <= r->next.pages / 4 && r->pages <= free_pages;
 }
 
-/* A replay has no trims, so the log has to be whole without this one. */
+/* Returns true if the log would have a gap without this batch's trim. Such a batch has to go
+ * directly to LMDB, because the journal does not record trims. */
 static bool needs_its_base(const struct store_committer *r, const struct store_batch *batch)
 {
     return batch->base && (batch->reset || batch->base->index > r->shape.last ||
                            batch->first == batch->base->index + 1);
 }
 
-/* A batch that breaks a promise of this node must never reach the disk. */
+/* Updates the tracked term, vote and log bounds for a batch. Aborts the process if the batch would
+ * violate a Raft guarantee, because such a batch must never reach the disk. */
 static void advance(struct store_committer *r, const struct store_batch *batch)
 {
     const char *broken_promise = store_shape_advance(&r->shape, batch);
@@ -161,7 +166,8 @@ static void take_synced(struct store_committer *r, struct store_result *out)
     complete(r, took_us, out);
 }
 
-/* The pages of the journal are free only now. */
+/* Collects the result of an LMDB commit, if there is one. Only now can the journal pages of the
+ * committed tail be reused. */
 static void take_committed(struct store_committer *r, struct store_result *out)
 {
     uint64_t took_us;
@@ -210,7 +216,7 @@ uint64_t store_committer_bytes(const struct store_committer *r)
     return r->gathering.tail.bytes + r->writing.tail.bytes;
 }
 
-/* ---- Life ---- */
+/* ---- Setup and shutdown ---- */
 
 static int open_events(struct store_committer *r)
 {
@@ -286,7 +292,8 @@ int store_committer_start(struct store_committer *r)
     return code ? code : store_worker_start(&r->syncer);
 }
 
-/* A batch that waits for space is dropped. If a tail cannot be written, the journal stays needed. */
+/* Waits for the threads at shutdown, and submits the last tail to LMDB. A batch that waits for
+ * space is dropped. If a tail cannot be written, the next start replays the journal. */
 static void finish(struct store_committer *r)
 {
     struct store_result ignored;

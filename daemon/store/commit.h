@@ -1,9 +1,11 @@
-/* commit.h - takes each batch to the disk, by the journal or directly to LMDB.
+/* commit.h - writes each batch to disk, through the journal or directly to LMDB.
  *
- *   submit ──▶ journal thread: one sync ──▶ completed; the batch joins the gathering tail
- *                                            about once a second ──▶ log thread: one LMDB commit
+ * The journal thread makes a batch durable with one sync. The batch has then completed, and joins
+ * the tail: the batches that LMDB does not have yet. About once a second, the log thread writes the
+ * tail in one LMDB commit.
  *
- * A batch that cannot take this way is direct: it goes to LMDB after the tail, and completes then.
+ * A batch that cannot use the journal is "direct": it goes to LMDB after the tail, and only then
+ * completes.
  *
  * Threads, ownership and errors: as store.h says for batches. */
 #ifndef RAFTD_STORE_COMMIT_H
@@ -14,7 +16,8 @@
 #include "store/presence.h"
 #include "store/writer.h"
 
-enum { STORE_TAIL_BYTES = 1 << 20, STORE_TAIL_MS = 1000 }; /* a tail is due at each of them */
+/* a tail is committed at this size or age */
+enum { STORE_TAIL_BYTES = 1 << 20, STORE_TAIL_MS = 1000 };
 
 struct store_backlog { /* a tail, and what it occupies until its commit has completed */
     struct store_tail tail;
@@ -28,19 +31,21 @@ struct store_committer {
     struct store_writer writer;
     struct store_worker syncer; /* the journal thread */
     struct store_journal journal;
-    int event_fd, timer_fd; /* the first is readable while a thread has news, or the timer is */
+    /* event_fd is readable while a thread has something to report, or the timer has fired */
+    int event_fd, timer_fd;
     struct store_identity identity; /* of log/ */
-    bool is_sound;                  /* the file of the journal, as it was found */
-    struct store_shape shape;       /* with the batch in flight */
-    struct store_position next;     /* after the gathering tail */
+    bool is_sound;                  /* the journal file was intact when the store was opened */
+    struct store_shape shape;       /* includes the batch in flight */
+    struct store_position next;     /* the journal position after the gathering tail */
     struct store_backlog gathering, writing;
     bool is_committing;
-    mono_ms due; /* of the gathering tail; UINT64_MAX: it is empty. 0: the timer has fired */
-    int failure; /* of a commit */
+    /* when the gathering tail is committed; UINT64_MAX if it is empty, 0 if the timer has fired */
+    mono_ms due;
+    int failure; /* the error code of a failed commit, or 0 */
 
     enum store_way way;
     struct store_batch batch;
-    uint64_t pages, need;           /* of the batch */
+    uint64_t pages, need;           /* journal pages and LMDB bytes that the batch needs */
     struct store_presence presence; /* belongs to the thread that writes the batch in flight */
 };
 
@@ -49,24 +54,31 @@ struct store_result {
     uint64_t commit_us;
 };
 
-/* 0, -errno. It must not move afterwards. */
+/* Initializes the committer, which must not be moved afterwards. Returns 0 or -errno. */
 int store_committer_init(struct store_committer *r, const struct store_files *files,
                          const struct store_contents *c);
-int store_committer_write_now(struct store_committer *r,
-                              const struct store_batch *batch); /* before the start */
-/* Makes the journal ready, and records that it is needed. 0, or a code after one log line. */
+/* Writes a batch to LMDB on the calling thread. Use it only before store_committer_start(). */
+int store_committer_write_now(struct store_committer *r, const struct store_batch *batch);
+/* Opens or creates the journal, and records in LMDB that the next start has to replay it. Returns
+ * 0, or a negative code after logging the error. */
 int store_committer_open_journal(struct store_committer *r, const struct store_dir *dir);
-int store_committer_start(struct store_committer *r); /* the threads. 0, -errno */
-void store_committer_done(struct store_committer *r); /* LMDB gets everything, if it can take it */
+/* starts the journal and log threads; returns 0 or -errno */
+int store_committer_start(struct store_committer *r);
+/* Writes the remaining batches to LMDB if they fit, stops the threads and frees all resources. */
+void store_committer_done(struct store_committer *r);
 
 void store_committer_submit(struct store_committer *r, const struct store_batch *batch);
-int store_committer_take(struct store_committer *r,
-                         struct store_result *out); /* as store_completed() */
+/* Collects the threads' results and starts a commit that is due. `out` gets the batch that has
+ * completed, if any. Errors are those of store_completed(). */
+int store_committer_take(struct store_committer *r, struct store_result *out);
 
-/* LMDB's entries are outdated from this index on; UINT64_MAX: none is. */
+/* Returns the first log index at which the tails supersede LMDB's entries, or UINT64_MAX if they
+ * supersede none. */
 raft_index store_committer_first(const struct store_committer *r);
 const struct raft_entry *store_committer_entry(const struct store_committer *r,
-                                               raft_index index); /* or NULL */
-uint64_t store_committer_bytes(const struct store_committer *r);  /* of the tails */
+                                               /* NULL if no tail has the entry */
+                                               raft_index index);
+/* size of the entries in both tails */
+uint64_t store_committer_bytes(const struct store_committer *r);
 
 #endif

@@ -25,8 +25,9 @@
 
 /* ---- File system ---- */
 
-/* LMDB does not work with their locks and mapped files. FUSE is not in the list, because it is
- * used by local and by remote file systems. Older kernel headers have no names for some numbers. */
+/* The network file systems that are refused, because LMDB does not work with their locks and mapped
+ * files. FUSE is not listed, because both local and remote file systems use it. Older kernel
+ * headers have no names for some numbers. */
 static const struct {
     unsigned long magic;
     const char *name;
@@ -82,7 +83,8 @@ static bool is_own_name(const char *name)
     return false;
 }
 
-/* A directory that a command left half done is neither a store nor an empty directory. */
+/* Logs an error and returns -RD_ECONFIG if an interrupted raftctl command left the directory half
+ * done, because it is then neither a store nor empty. */
 static int refuse_unfinished(const struct store_dir *dir)
 {
     char what[64];
@@ -129,7 +131,8 @@ static int refuse_foreign_name(const struct store_dir *dir, const char *name)
     return -RD_ECONFIG;
 }
 
-/* A directory becomes a new store only if it has no files of other programs. */
+/* Returns an error if the directory has no store but has files of other programs, so that no new
+ * store is created among them. */
 static int refuse_foreign(const struct store_dir *dir)
 {
     bool has_store = store_dir_has_env(dir, "log") || store_dir_has_env(dir, "state");
@@ -137,8 +140,8 @@ static int refuse_foreign(const struct store_dir *dir)
     return has_store ? 0 : store_dir_each_name(dir, refuse_foreign_name);
 }
 
-/* Size of the data file, -1 if there is none. A file that cannot be examined counts as present:
- * opening it reports the reason. */
+/* Returns the size of the environment's data file, or -1 if there is none. A file that cannot be
+ * examined counts as present, so that opening it reports the reason. */
 static off_t env_size(const struct store_dir *dir, const char *name)
 {
     char file[ENV_PATH_SIZE];
@@ -269,7 +272,8 @@ static int take_lock(struct store_dir *dir)
     return 0;
 }
 
-/* A copy of a data directory may lack the lock file. Then no process uses it. */
+/* Locks the directory if it has a lock file. A copy of a data directory may lack that file, and
+ * then no process uses it. */
 static int lock_if_there(struct store_dir *dir)
 {
     struct stat st;
@@ -280,7 +284,8 @@ static int lock_if_there(struct store_dir *dir)
     return lock_file(dir, O_RDONLY);
 }
 
-/* On success `out` gets the directory; on an error it is closed. */
+/* Finishes opening a directory: moves `dir` to `out` if `code` is 0, and closes it otherwise.
+ * Returns `code`. */
 static int opened(struct store_dir *dir, int code, struct store_dir *out)
 {
     if (code != 0) {

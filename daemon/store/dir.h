@@ -18,27 +18,30 @@ struct store_dir {
 /* Creates the directory if it is missing (0700, durable; its parent must exist), refuses what
  * cannot be a data directory, and takes the lock. If it refuses, nothing on disk has changed. */
 int store_dir_open(const char *path, struct store_dir *out);
-/* The same for a command that completes an interrupted one (unfinished.h). The other functions
- * refuse such a directory. */
+/* Like store_dir_open(), but also accepts a directory that an interrupted raftctl command left
+ * unfinished (unfinished.h), so that the command can complete it. */
 int store_dir_open_unfinished(const char *path, struct store_dir *out);
-/* Read-only: creates and writes nothing. */
+/* Opens and locks an existing data directory for reading. Creates and writes nothing. */
 int store_dir_open_to_look(const char *path, struct store_dir *out);
-/* Refuses a directory on a network file system, or with other files and no store. */
+/* Returns an error if the directory is on a network file system, or has foreign files and no
+ * store. */
 int store_dir_check(const struct store_dir *dir);
 void store_dir_close(struct store_dir *dir); /* releases the lock */
 
-/* Does the LMDB environment `name` ("log", "state") have a data file? */
+/* Returns true if the LMDB environment `name` ("log" or "state") has a data file. */
 bool store_dir_has_env(const struct store_dir *dir, const char *name);
-/* Does it have a data file that is not empty? */
+/* Returns true if the LMDB environment `name` has a data file that is not empty. */
 bool store_dir_has_data(const struct store_dir *dir, const char *name);
 
 /* Creates the directory of an environment if it is missing, and makes its name durable. */
 int store_dir_make_env(const struct store_dir *dir, const char *name);
 
-/* Makes the file names in it durable. LMDB does not do that. */
+/* Syncs the directory of the environment `name`, so that its file names are durable. LMDB does not
+ * do that. */
 int store_dir_sync_env(const struct store_dir *dir, const char *name);
 
-/* Name of the network file system with this magic number of statfs(2). NULL: it is not one. */
+/* Returns the name of the network file system with this statfs(2) magic number, or NULL for any
+ * other file system. */
 const char *store_dir_network_name(unsigned long magic);
 
 /* Calls cb for every name in the directory, "." and ".." included, until cb returns a code.

@@ -9,8 +9,8 @@ enum {
     STEP_PAGES = 128,
 };
 
-/* rc. Changes STEP_PAGES pages, and the same ones at each call. A value of three quarters of a page
- * has a page of its own. */
+/* Dirties the same STEP_PAGES pages at each call, by writing values so large that each gets its own
+ * page. Returns LMDB's code. */
 static int change_pages(const struct store_env *env, MDB_txn *txn)
 {
     int rc = 0;

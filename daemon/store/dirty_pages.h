@@ -12,8 +12,8 @@
 
 #include "store/env.h"
 
-/* `bytes`: the most that the last transaction has changed. The pool of a small one stays, for the
- * next one. After an error, the pool stays too. */
+/* Empties LMDB's pool of page copies. `bytes` is an upper bound on what the last transaction
+ * changed. After a small transaction the pool is kept for the next one, and after an error too. */
 void store_dirty_pages_free(const struct store_env *env, uint64_t bytes);
 
 #endif

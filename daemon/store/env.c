@@ -25,7 +25,8 @@ enum {
     LOCK_FILE_USED = 4096,  /* enough for the few readers of raftd */
 };
 
-/* LMDB found that its own structures are broken. To continue could damage them further. */
+/* Handles a failed assertion in LMDB: logs it and exits, because continuing could damage the data
+ * further. */
 static void env_assert(MDB_env *mdb, const char *message)
 {
     const char *path = NULL;
@@ -36,7 +37,7 @@ static void env_assert(MDB_env *mdb, const char *message)
     log_exit(RD_EXIT_DATA); /* the pages are corrupt, so nothing read from them can be trusted */
 }
 
-/* LMDB lets child processes inherit its data file. */
+/* Sets FD_CLOEXEC on the data file, which LMDB would let child processes inherit. */
 static int close_on_exec(MDB_env *mdb)
 {
     int fd;
@@ -67,7 +68,8 @@ int store_env_end(MDB_txn **txn, int rc)
     return mdb_txn_commit(taken);
 }
 
-/* A database handle stays valid only if the transaction that opened it commits. */
+/* Uses a transaction of its own and commits it, because a database handle stays valid only if the
+ * transaction that opened it commits. */
 int store_env_open_database(MDB_env *mdb, const char *name, unsigned flags, MDB_dbi *out)
 {
     MDB_txn *txn;
@@ -76,8 +78,8 @@ int store_env_open_database(MDB_env *mdb, const char *name, unsigned flags, MDB_
     return rc ? rc : store_env_end(&txn, mdb_dbi_open(txn, name, flags, out));
 }
 
-/* rc. LMDB writes its lock file through a map, where a lack of space is a signal without a cause.
- * So the file gets its blocks from a write that changes nothing. */
+/* Rewrites lock.mdb with its own content, so that the file has disk blocks. LMDB writes it through
+ * a map, where a lack of space would be an unexplained signal. Returns 0 or an errno. */
 static int rewrite_lock_file(const struct store_env *env)
 {
     uint8_t bytes[LOCK_FILE_BYTES] = {0};
@@ -94,7 +96,8 @@ static int rewrite_lock_file(const struct store_env *env)
     return rc;
 }
 
-/* If the table stays in the file, raftd works all the same, but a frozen file system stops it. */
+/* Moves LMDB's lock table from lock.mdb into memory, or logs a warning if that is not possible.
+ * raftd also works with the table in the file, but then blocks while the file system is frozen. */
 static void detach_lock_table(const struct store_env *env, bool is_shared)
 {
     const int code = is_shared ? -EBUSY : store_lock_table_detach(env->path, LOCK_FILE_USED);
@@ -218,7 +221,8 @@ void store_env_close(struct store_env *env)
     *env = (struct store_env){0};
 }
 
-/* LMDB takes keys that are not const. */
+/* Returns `name` as an LMDB key. It is copied to the caller's buffer because LMDB's keys are not
+ * const. */
 static MDB_val name_key(const char *name, char copy[NAME_SIZE])
 {
     size_t size = strlen(name);

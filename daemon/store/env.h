@@ -1,9 +1,8 @@
 /* env.h - one LMDB environment, opened in the only way that raftd uses, and its named records.
  *
- * Errors:    functions that return `rc` return LMDB's code unchanged, for the files of this
- *            directory only. store_env_open() returns a negative code of base/err.h after one log
- *            line.
- * Threads:   write transactions on one thread at a time, read transactions on any thread. */
+ * Errors: some functions return LMDB's code (`rc`) unchanged, and are only for the files of this
+ * directory. store_env_open() logs the error and returns a negative code of base/err.h.
+ * Threads: write transactions on one thread at a time, read transactions on any thread. */
 #ifndef RAFTD_STORE_ENV_H
 #define RAFTD_STORE_ENV_H
 
@@ -18,14 +17,18 @@ struct store_env {
     uint32_t page; /* bytes. A file keeps the page size of the system that made it. */
 };
 
-/* 0, or -RD_ECONFIG after one log line: the LMDB that is loaded has another file format. */
+/* Returns 0, or -RD_ECONFIG after logging an error if the loaded LMDB library has another file
+ * format. */
 int store_env_check_library(void);
 
-/* dir/name must exist. Every commit is synced: raftd sets no flag that weakens it. */
+/* Verifies the pages of the environment in dir/name, which must exist, and opens it for writing.
+ * Every commit is synced, because raftd sets no flag that weakens durability. */
 int store_env_open(const char *dir, const char *name, uint64_t map_size, struct store_env *out);
-/* Read-only: creates and changes nothing. The caller makes sure that no other process uses it. */
+/* Verifies and opens an environment read-only, and creates or changes nothing. The caller makes
+ * sure that no other process uses it. */
 int store_env_inspect(const char *dir, const char *name, struct store_env *out);
-/* The same without the check of its pages, also beside a writer. A read may then end the process. */
+/* Opens an environment read-only without verifying its pages, even while another process writes to
+ * it. A later read may therefore crash the process. */
 int store_env_glance(const char *dir, const char *name, struct store_env *out);
 void store_env_close(struct store_env *env); /* close all transactions first */
 
@@ -37,24 +40,25 @@ static inline int store_env_fd(const struct store_env *env) /* of its data.mdb; 
     return fd;
 }
 
-/* rc. Begins a write transaction. It first clears the readers of processes that have ended, such as an
- * LMDB tool that was killed, because no page that was freed after their start could be reused. */
+/* Begins a write transaction, and returns LMDB's code. It first clears the readers of dead
+ * processes, such as a killed LMDB tool, because they would prevent the reuse of freed pages. */
 int store_env_begin_write(MDB_env *mdb, MDB_txn **txn);
-/* rc. Commits if `rc` is 0, and aborts otherwise. Sets *txn to NULL, because LMDB frees the
- * transaction even if the commit fails. */
+/* Commits the transaction if `rc` is 0, and aborts it otherwise. Returns LMDB's code. Sets *txn to
+ * NULL, because LMDB frees the transaction even if the commit fails. */
 int store_env_end(MDB_txn **txn, int rc);
-/* rc. With MDB_CREATE in `flags` it writes. `name` NULL: the unnamed database. */
+/* Opens the database `name`, or the unnamed one if `name` is NULL. With MDB_CREATE in `flags` it
+ * uses a write transaction. Returns LMDB's code. */
 int store_env_open_database(MDB_env *mdb, const char *name, unsigned flags, MDB_dbi *out);
 
-/* rc. A record of the unnamed database. The value is LMDB's and valid until the transaction
- * ends. */
+/* Reads the record `name` of the unnamed database, and returns LMDB's code. The value belongs to
+ * LMDB and is valid until the transaction ends. */
 int store_env_get(const struct store_env *env, MDB_txn *txn, const char *name, MDB_val *value);
 int store_env_put(const struct store_env *env, MDB_txn *txn, const char *name, const void *data,
                   size_t size);
 
-/* Bytes in the pages of a database. 0: LMDB does not say. */
+/* Returns the bytes in the pages of a database, or 0 if LMDB reports an error. */
 uint64_t store_env_bytes(MDB_txn *txn, MDB_dbi dbi);
-/* The same as of the last commit, together with the named records. */
+/* Returns the bytes in the pages of `dbi` and of the named records, as of the last commit. */
 uint64_t store_env_used(const struct store_env *env, MDB_dbi dbi);
 
 #endif

@@ -22,14 +22,16 @@ void store_fault_offline(void)
     is_offline = true;
 }
 
-/* The file system lacks an operation: locks, shared maps, the sync of a directory, links. */
+/* Returns true if this errno means that the file system lacks an operation, such as locks, shared
+ * maps, syncing a directory, or links. */
 static bool is_unsupported(int error)
 {
     return error == EINVAL || error == ENOSYS || error == EOPNOTSUPP || error == ENODEV ||
            error == ENOLCK;
 }
 
-/* For the errno of a system call while the store is being opened. */
+/* Translates the errno of a system call to a negative RD_E... code, while the store is being
+ * opened. */
 static int code_of_errno(int error, uint64_t free_bytes)
 {
     switch (error) {
@@ -119,7 +121,8 @@ static int report(const char *what, const char *path, int rc, int (*code_of)(int
     const char *remedy = advice(rc, code);
     char text[128];
 
-    if (code == -RD_ECONFIG && rc == EACCES) { /* outside a container, its user has no name */
+    /* in a container, the user may have no name on the host */
+    if (code == -RD_ECONFIG && rc == EACCES) {
         (void)snprintf(text, sizeof text,
                        "make uid %u, which runs raftd, the owner of the data directory and its "
                        "files, or correct data_dir in [node]",
@@ -155,7 +158,8 @@ static struct { /* prepared, because a signal handler cannot format text */
     char unreadable[WORDS_SIZE], unwritable[WORDS_SIZE], full[WORDS_SIZE];
 } guard;
 
-/* A system call returns EFAULT for a page that would give this process a signal. */
+/* Returns true if the memory at `address` can be read. It asks a system call, which returns EFAULT
+ * where a direct read would raise a signal. */
 static bool is_readable(const void *address)
 {
     return access(address, F_OK) == 0 || errno != EFAULT;
@@ -167,7 +171,8 @@ static bool is_readable(const void *address)
     _exit(status);
 }
 
-/* If the page can be read, a write has failed. Only LMDB's lock files are mapped for writing. */
+/* Handles SIGBUS from a mapped file: prints the cause and exits. If the page is readable, a write
+ * has failed. Only LMDB's lock files are mapped for writing. */
 static void on_sigbus(int number, siginfo_t *info, void *context)
 {
     (void)context;

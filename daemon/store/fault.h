@@ -11,37 +11,37 @@
 /* Advice if pages or records were changed by something other than raftd. */
 #define STORE_FAULT_DAMAGED "check the disk; " RD_REBUILD_NODE
 
-/* The negative RD_E... code for `rc` while a store is being opened. Causes that an operator can
- * correct (permissions, a read-only or unsuitable file system, no memory for the map) are
- * -RD_ECONFIG.
- * `free_bytes` is the free space of the file system. LMDB reports EIO if a full file system cut
- * a write short, so EIO without free space means "full". */
+/* Translates an LMDB or errno code to a negative RD_E... code, while a store is being opened.
+ * Causes that an operator can correct (permissions, a read-only or unsuitable file system, no
+ * memory for the map) become -RD_ECONFIG. `free_bytes` is the file system's free space: LMDB
+ * reports EIO if a full file system cut a write short, so EIO without free space means "full". */
 int store_fault_code(int rc, uint64_t free_bytes);
-/* The same for a store that is open: -RD_EDISK instead of -RD_ECONFIG. */
+/* Like store_fault_code(), for a store that is already open: returns -RD_EDISK instead of
+ * -RD_ECONFIG. */
 int store_fault_code_running(int rc, uint64_t free_bytes);
 
-/* Logs one error line: `what` failed on `path`, the cause, what to do. Returns the code for rc. */
+/* Logs that `what` failed on `path`, with the cause and advice. Returns the RD_E... code for
+ * `rc`. */
 int store_fault_report(const char *what, const char *path, int rc);
 int store_fault_report_running(const char *what, const char *path, int rc);
 
-/* From now on this process is a raftctl command, not raftd: the advice in log lines is for a
- * command, and missing permission is -RD_EPERMISSION. */
+/* Declares that this process is a raftctl command and not raftd. From now on, the advice in log
+ * lines is for a command, and missing permission is -RD_EPERMISSION. */
 void store_fault_offline(void);
 
-/* Reports the error as store_fault_report_running() does, and ends the process with the exit
- * status of the code. So nothing that depended on the operation can leave, and nothing is tried
- * again. */
+/* Logs the error as store_fault_report_running() does, and exits with the matching status. So
+ * nothing that depended on the failed operation is sent, and nothing is retried. */
 [[noreturn]] void store_fault_die(const char *what, const char *path, int rc);
 
-/* After a failed write or sync it is unknown what the disk has, and the next sync would report
- * success for pages that the kernel dropped. So this ends the process in the same way. Only a full
- * map is known to have changed nothing. Returns 0 or -RD_EMAP_FULL. */
+/* Handles the result `rc` of a commit. Returns 0, or -RD_EMAP_FULL because a full map is known to
+ * have changed nothing. Any other error ends the process: the disk's content is then unknown, and
+ * the next sync would report success for pages that the kernel dropped. */
 int store_fault_of_commit(const char *what, const char *path, int rc);
 
-/* From now on a page of the mapped files that cannot be read (truncated file, bad sector) or
- * written ends the process with one line that names the directory. The exit status is 81, or 80
- * for a write to a full file system. Call it on the loop thread before the files are mapped. The
- * line names the directory of the last call. */
+/* Installs a SIGBUS handler, so that a mapped page that cannot be read (truncated file, bad sector)
+ * or written ends the process with one line that names `data_dir` (of the last call). The exit
+ * status is 81, or 80 for a write to a full file system. Call it on the loop thread before the
+ * files are mapped. */
 void store_fault_guard(const char *data_dir);
 
 #endif

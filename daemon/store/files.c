@@ -34,7 +34,8 @@ static int refuse_half(const struct store_files *f, const char *what)
 
 /* ---- Reading the named records ---- */
 
-/* This record is only shown to people. If it cannot be read, the version is unknown. */
+/* Reads the version of raftd that last used the store, or "" if the record is unreadable. That is
+ * no error, because the version is only shown to people. */
 static void read_used(const struct store_env *env, MDB_txn *txn, char out[STORE_VERSION_SIZE])
 {
     MDB_val value;
@@ -45,7 +46,8 @@ static void read_used(const struct store_env *env, MDB_txn *txn, char out[STORE_
     }
 }
 
-/* The data is not damaged; it is only for another version of raftd. */
+/* Logs that the directory's format is for another version of raftd, and returns -RD_EFORMAT. The
+ * data is not damaged. */
 static int refuse_format(const struct store_env *env, MDB_txn *txn, uint32_t format)
 {
     char used_by[STORE_VERSION_SIZE];
@@ -67,7 +69,8 @@ static bool is_empty(const struct store_env *env, MDB_txn *txn)
     return mdb_stat(txn, env->named, &stat) == 0 && stat.ms_entries == 0;
 }
 
-/* `found`: there is an identity. An environment whose creation was interrupted is empty. */
+/* Reads the identity record of an environment. Sets `found` to false, without an error, if the
+ * environment is empty because its creation was interrupted. */
 static int read_identity(const struct store_env *env, MDB_txn *txn, bool *found,
                          struct store_identity *out)
 {
@@ -96,8 +99,8 @@ static int read_identity(const struct store_env *env, MDB_txn *txn, bool *found,
     return 0;
 }
 
-/* This record is written together with the identity. If there is only an identity, the record
- * was lost. */
+/* Reads the saved term and vote. A missing record counts as damage, because it is always written
+ * together with the identity. */
 static int read_hard(const struct store_env *env, MDB_txn *txn, struct store_hard *out)
 {
     MDB_val value;
@@ -155,7 +158,8 @@ static int read_position(const struct store_env *env, MDB_txn *txn, struct store
                : 0;
 }
 
-/* With LMDB's own term and vote, a node could vote twice in a term. */
+/* Reads the journal and, if it has to be replayed, applies its term, vote and entries to `c`. With
+ * only LMDB's older term and vote, a node could vote twice in a term. */
 static int read_journal(struct store_files *f, MDB_txn *txn, struct store_contents *c)
 {
     struct store_replay *r = &f->replay;
@@ -238,7 +242,8 @@ static int make_fresh(struct store_files *f, MDB_txn *txn, raft_id id, struct st
     return put_fresh(f, txn, c);
 }
 
-/* Reads the other records of log/. */
+/* Reads everything in log/ besides the identity: term and vote, last version, start counter, log
+ * bounds and journal. */
 static int read_rest(struct store_files *f, MDB_txn *txn, struct store_contents *c)
 {
     int code = read_hard(&f->log, txn, &c->hard);
@@ -321,7 +326,7 @@ static int open_part(struct store_files *f, const char *name, struct store_env *
 
     code = code ? code : store_env_open(f->dir.path, name, config->map_size, env);
     code = code ? code : in_transaction(f, env, config, c, fill);
-    /* An earlier start may have crashed before this. */
+    /* Sync at each start, because an earlier start may have crashed before this sync. */
     return code ? code : store_dir_sync_env(&f->dir, name);
 }
 
@@ -340,7 +345,8 @@ static int open_log(struct store_files *f, const struct store_config *config,
 
 /* ---- state/ ---- */
 
-/* The format of the directory is the later one of its two parts. */
+/* Checks that state/ and log/ belong to the same store, and sets the directory's format to the
+ * newer of their two formats. */
 static int join_identity(struct store_files *f, const struct store_identity *state,
                          struct store_contents *c)
 {
@@ -351,8 +357,8 @@ static int join_identity(struct store_files *f, const struct store_identity *sta
     return 0;
 }
 
-/* Checks that state/ belongs to log/, or completes a creation that a crash interrupted between
- * the two. */
+/* Checks that state/ belongs to log/. If a crash interrupted the store's creation before state/ got
+ * its identity, this writes it. */
 static int match_state(struct store_files *f, MDB_txn *txn, const struct store_config *config,
                        struct store_contents *c)
 {
@@ -384,9 +390,9 @@ static int open_state(struct store_files *f, const struct store_config *config,
     return open_part(f, STORE_ENV_STATE, &f->state, config, c, match_state);
 }
 
-/* ---- Another id ---- */
+/* ---- Changing the node id ---- */
 
-/* Makes state/ as it was before its identity was written. */
+/* Deletes everything in state/, including its identity. Returns LMDB's code. */
 static int empty_state(struct store_files *f, MDB_txn *txn)
 {
     MDB_dbi rows;
@@ -415,15 +421,15 @@ static int renew_log(struct store_files *f, MDB_txn *txn, const struct store_con
                      struct store_contents *c)
 {
     f->replayed = c->identity = new_identity(config->id);
-    f->replay.is_sound = false; /* its sums include the store id */
+    f->replay.is_sound = false; /* the journal's checksums include the store id */
     int rc = put_identity(&f->log, txn, &c->identity);
     return rc ? store_fault_report("the identity cannot be changed", f->log.path, rc) : 0;
 }
 
-/* A store without data has promised nothing, so it can take the id of the configuration. It gets
- * a new store id, too, because other nodes may know the old one under the old node id. If a
- * crash interrupts this, state/ has no identity, and match_state() completes it at the next
- * start. */
+/* Gives an empty store the node id of the configuration, which is safe because it has no votes or
+ * entries. It also gets a new store id, because other nodes may know the old one under the old node
+ * id. If a crash interrupts this, state/ has no identity, and match_state() completes it at the
+ * next start. */
 static int take_id(struct store_files *f, const struct store_config *config,
                    struct store_contents *c)
 {
@@ -444,7 +450,7 @@ static int take_id(struct store_files *f, const struct store_config *config,
     return code;
 }
 
-/* ---- All of it ---- */
+/* ---- Opening the whole directory ---- */
 
 static int count_start(struct store_files *f, MDB_txn *txn, const struct store_config *config,
                        struct store_contents *c)
@@ -526,7 +532,8 @@ static int read_state(struct store_files *f, MDB_txn *txn, const struct store_co
     return code ? code : join_identity(f, &identity, c);
 }
 
-/* Opens an environment that exists. With a map_size of 0, LMDB keeps the stored size. */
+/* Opens an existing environment, for writing if `to_change` is set. With a map_size of 0, LMDB
+ * keeps the stored size. */
 static int open_env(const struct store_files *f, const char *name, bool to_change,
                     struct store_env *out)
 {
@@ -542,7 +549,8 @@ static bool is_missing(const char *data_dir, const char *name, char path[4096])
     return lstat(path, &st) != 0 && errno == ENOENT;
 }
 
-/* Check this first: opening might create the directory. */
+/* Opens a data directory only if it has a store. That is checked first, because opening could
+ * create the directory. */
 static int open_there(const char *data_dir, bool to_change, struct store_dir *out)
 {
     char path[4096];
@@ -557,7 +565,8 @@ static int open_there(const char *data_dir, bool to_change, struct store_dir *ou
     return to_change ? store_dir_open(data_dir, out) : store_dir_open_to_look(data_dir, out);
 }
 
-/* LMDB would fill an empty file, or report an error that does not help. */
+/* Returns an error if the data file of log/ or state/ is missing or empty. LMDB would initialize an
+ * empty file, or report an unhelpful error. */
 static int refuse_lost(const struct store_files *f)
 {
     if (!store_dir_has_data(&f->dir, STORE_ENV_LOG)) {
@@ -641,8 +650,8 @@ static bool is_only_prepared(const struct store_contents *c)
            c->hard.term == c->base.term && c->hard.vote == c->identity.id;
 }
 
-/* What was read before an error counts: a raftd may write to the journal, and state/ has only the
- * identity. */
+/* Ignores errors and returns what was read before them, because a running raftd may be writing to
+ * the journal, and state/ has only the identity. */
 struct store_glance store_files_glance(const struct store_dir *dir, const char *name)
 {
     struct store_files f = {.dir = *dir};

@@ -23,12 +23,12 @@ struct store_files {
     struct store_env log;
     struct store_env state;
     MDB_dbi dbi;                /* of the entries, in log */
-    struct store_replay replay; /* what the journal has. After a start, its tail is in LMDB */
+    struct store_replay replay; /* the journal's contents. After a start, LMDB has its tail */
     /* The identity of log/ after the replay; all zeros: there is nothing to replay. */
     struct store_identity replayed;
 };
 
-struct store_contents { /* of log/ with its journal, as found or made */
+struct store_contents { /* what log/ and its journal contain, as found or created */
     bool fresh;         /* a new store, or one whose creation was completed now */
     struct store_identity identity;
     struct store_hard hard;
@@ -39,27 +39,30 @@ struct store_contents { /* of log/ with its journal, as found or made */
     raft_index last;
 };
 
-/* Opens everything, replays the journal and counts this start. Both are durable when this returns. */
+/* Opens the data directory and both environments, replays the journal and increments the start
+ * counter. Both changes are durable on return. */
 int store_files_open(const struct store_config *config, struct store_files *out,
                      struct store_contents *contents);
-/* The same for a directory that is open. `out` takes it over. */
+/* Like store_files_open(), for a directory that is already open. `out` takes ownership of `dir`. */
 int store_files_open_in(const struct store_config *config, struct store_dir *dir,
                         struct store_files *out, struct store_contents *contents);
-/* Creates, changes and counts nothing. -RD_ECONFIG also if there is no store. `to_change`: the
- * caller will change the data later. */
+/* Opens an existing store without creating or changing anything, and without counting a start.
+ * Returns -RD_ECONFIG also if there is no store. Set `to_change` if the caller will write later. */
 int store_files_inspect(const char *data_dir, bool to_change, struct store_files *out,
                         struct store_contents *contents);
-/* The identity of a directory, from the first of the two environments that has a readable one.
- * Changes nothing. */
+/* Reads the identity of a data directory from log/, or from state/ if that fails. Changes
+ * nothing. */
 int store_files_identity(const struct store_dir *dir, struct store_identity *out);
 struct store_glance {
     raft_id id;            /* 0: it cannot be read */
     bool is_used, has_run; /* as for store_node_id() and store_has_run() */
 };
-/* Reads one environment without a lock. Only for a child process
- * that ends afterwards: see store_env_glance(). Frees nothing. */
+/* Reads the node id, and whether the store has been used, from the environment `name` without
+ * locking it. Use it only in a child process that exits afterwards, because it frees nothing and
+ * may crash (store_env_glance()). */
 struct store_glance store_files_glance(const struct store_dir *dir, const char *name);
-/* The commit after which the journal is not needed. It may be empty. Borrows the tail. */
+/* Returns the commit that writes the journal's batches to LMDB, after which the journal is not
+ * needed. The commit may be empty, and borrows the tail. */
 struct store_commit store_files_replay(const struct store_files *files);
 void store_files_close(struct store_files *files);
 

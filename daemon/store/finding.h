@@ -2,7 +2,7 @@
 #ifndef RAFTD_STORE_FINDING_H
 #define RAFTD_STORE_FINDING_H
 
-enum store_verdict { /* a later one is worse */
+enum store_verdict { /* later values are worse */
                      STORE_SOUND,
                      STORE_UNCHECKED,     /* the check itself has failed */
                      STORE_ROWS_DAMAGED,  /* the rows do not match their digest */
@@ -15,17 +15,19 @@ enum { STORE_FINDING_SIZE = 240 };
 
 struct store_finding {
     enum store_verdict verdict;
-    char text[STORE_FINDING_SIZE]; /* names the file; empty if it is sound */
+    char text[STORE_FINDING_SIZE]; /* names the file; empty if the files are intact */
 };
 
-/* Keeps the worse of `f` and the new finding. The text begins with the path of the file. */
+/* Records a new finding in `f`, unless `f` already has one that is at least as bad. The text begins
+ * with the path of the file. */
 void store_finding_add(struct store_finding *f, enum store_verdict verdict, const char *directory,
                        const char *name, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
-/* The same for a system call that has failed with the errno `error`. */
+/* Records in `f` that a file could not be checked, because a system call failed with the errno
+ * `error`. */
 void store_finding_add_error(struct store_finding *f, const char *directory, const char *name,
                              int error);
-/* The same for rows that do not match their digest. */
+/* Records in `f` that the rows of the state do not match their digest. */
 void store_finding_add_rows(struct store_finding *f, const char *directory);
 
 #endif

@@ -27,7 +27,8 @@ static const char *path_of(const struct store_journal *j)
     return (const char *)j->path.data;
 }
 
-/* Zeroed memory for a file, or NULL. Not from the heap, which might keep it for good. */
+/* Returns zeroed memory for the largest journal file, or NULL. It is mapped, because the heap might
+ * never return it to the system. */
 static uint8_t *map_memory(void)
 {
     void *memory =
@@ -71,9 +72,10 @@ void store_journal_done(struct store_journal *j)
     buf_done(&j->pages);
 }
 
-/* ---- Reading. Here and below, `rc` is 0, an errno, or the negative code of a stop ---- */
+/* ---- Reading. Below, `rc` is 0, an errno, or the progress callback's negative code ---- */
 
-/* rc. A missing file is empty. */
+/* Reads the journal file into `to`. A missing file counts as empty. Returns 0, an errno, or the
+ * progress callback's negative code. */
 static int read_file(struct store_journal *j, const struct store_dir *dir, uint8_t *to,
                      size_t *size)
 {
@@ -135,7 +137,7 @@ int store_journal_read(const struct store_dir *dir, const struct store_identity 
 
 /* ---- Writing ---- */
 
-/* rc */
+/* Writes all `size` bytes at `offset`. Returns 0 or an errno. */
 static int write_at(int fd, const uint8_t *bytes, size_t size, size_t offset)
 {
     for (size_t done = 0; done < size;) {
@@ -149,7 +151,9 @@ static int write_at(int fd, const uint8_t *bytes, size_t size, size_t offset)
     return 0;
 }
 
-/* rc. A sync takes longer on blocks that are only allocated, or in a file that grows. */
+/* Fills the file with `size` zero bytes, because a sync takes longer on blocks that are only
+ * allocated, or in a file that grows. Returns 0, an errno, or the progress callback's negative
+ * code. */
 static int fill(int fd, size_t size)
 {
     uint8_t *zeros = map_memory();
@@ -163,8 +167,8 @@ static int fill(int fd, size_t size)
     return rc;
 }
 
-/* A write could find no space in a hole, which a crash or a copy may have left, or in a block that
- * a copy shares. */
+/* Returns true if a write to the file could run out of space, because the file has a hole (left by
+ * a crash or a copy) or shares blocks with a copy. */
 static bool lacks_blocks(int fd)
 {
     struct stat st;
@@ -172,7 +176,8 @@ static bool lacks_blocks(int fd)
     return fstat(fd, &st) != 0 || st.st_blocks * 512 < st.st_size || store_blocks_are_shared(fd);
 }
 
-/* rc */
+/* Opens the journal file, and refills it with zeros if it is damaged, has the wrong size or lacks
+ * blocks. Returns 0, an errno, or the progress callback's negative code. */
 static int prepare(struct store_journal *j, const struct store_dir *dir, bool is_sound,
                    bool has_space, struct store_position *at)
 {
@@ -212,7 +217,7 @@ int store_journal_open(struct store_journal *j, const struct store_dir *dir, boo
     return 0;
 }
 
-/* After a failure nothing is tried again: the next sync would report success for lost pages. */
+/* A failed write is never retried, because the next sync would report success for lost pages. */
 void store_journal_write(struct store_journal *j, const struct store_position *at,
                          const struct store_batch *batch)
 {

@@ -18,18 +18,19 @@ struct store_journal {
 };
 
 bool store_journal_exists(const struct store_dir *dir);
-/* Reads the file once from end to end, and changes nothing. If the format says that it is needed,
- * `r` gets its batches. `r->is_sound`: it can be used again as it is. */
+/* Reads and verifies the whole journal, and changes nothing. If the identity's format says that a
+ * replay is needed, `r` gets the batches. Sets `r->is_sound` if the file can be reused as it is. */
 int store_journal_read(const struct store_dir *dir, const struct store_identity *identity,
                        struct store_replay *r);
 
 void store_journal_init(struct store_journal *j, const struct store_dir *dir,
                         const struct uuid *store);
-/* LMDB must have all of the old file. Opens it, or writes a new one and sets `at` to its first page.
- * If a new one does not fit, or `has_space` is false, it is not made, and that is no error. */
+/* Opens the journal for writing, or creates a new one and sets `at` to its first page. LMDB must
+ * already have all batches of the old file. If a new journal does not fit, or `has_space` is false,
+ * the store runs without one, which is no error. */
 int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_sound,
                        bool has_space, struct store_position *at);
-/* The batch is durable when this returns. A failure ends the process. */
+/* Writes a batch to the journal at position `at`, and syncs it. A failure ends the process. */
 void store_journal_write(struct store_journal *j, const struct store_position *at,
                          const struct store_batch *batch);
 void store_journal_done(struct store_journal *j);

@@ -17,8 +17,9 @@ struct map {
     void *start, *end;
 };
 
-/* Is this line of /proc/self/maps a writable, shared map of a lock.mdb with this inode? The device
- * is not compared, because on btrfs and overlayfs it differs from that of stat(). */
+/* Returns true if this line of /proc/self/maps is a writable, shared map of a lock.mdb with this
+ * inode, and stores its range in `out`. The device is not compared, because on btrfs and overlayfs
+ * it differs from that of stat(). */
 static bool is_table(const char *line, uintmax_t inode, struct map *out)
 {
     char found[24], wanted[24];
@@ -46,7 +47,8 @@ static int find_table(uintmax_t inode, struct map *out)
     return is_found ? 0 : -ENOENT;
 }
 
-/* Puts memory with the same content at the same address, because LMDB has pointers into it. */
+/* Replaces the file mapping by private memory with the same content. The address stays the same,
+ * because LMDB has pointers into it. */
 static void replace(const struct map *table, size_t used)
 {
     const size_t size = (size_t)((char *)table->end - (char *)table->start);
@@ -61,7 +63,8 @@ static void replace(const struct map *table, size_t used)
     buf_done(&content);
 }
 
-/* Each process that has the environment open has a lock on the first byte of the file. */
+/* Tests for the lock that each process with the environment open holds on the first byte of
+ * lock.mdb. */
 bool store_lock_table_is_shared(const char *path)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 1};

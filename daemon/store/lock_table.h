@@ -13,13 +13,15 @@
 
 #include <stddef.h>
 
-/* Does another process, such as mdb_copy, have the environment in `path` open? The table then has
- * to stay in the file. Call this before mdb_env_open(), because it would release LMDB's locks. */
+/* Returns true if another process, such as mdb_copy, has the environment in `path` open. The table
+ * then has to stay in the file. Call this before mdb_env_open(), because it would release LMDB's
+ * locks. */
 bool store_lock_table_is_shared(const char *path);
 
-/* Call this right after mdb_env_open() of the directory `path`, before another thread uses the
- * environment. LMDB has written only to the first `used` bytes then. 0, or -errno: the map was not
- * found in /proc, and the table stays in the file. */
+/* Moves the lock table of the environment in `path` into private memory. Call it right after
+ * mdb_env_open(), before another thread uses the environment; LMDB has then written only the first
+ * `used` bytes. Returns 0, or -errno if the map is not found in /proc, and the table stays in the
+ * file. */
 int store_lock_table_detach(const char *path, size_t used);
 
 #endif

@@ -9,8 +9,8 @@
 
 #include <stdint.h>
 
-/* Call this for each piece of the work. Returns 0, or a negative code: the work has to stop now
- * and return it. */
+/* Reports the progress of long work to the callback; call it for each piece of the work. Returns 0,
+ * or a negative code with which the work has to stop at once. */
 int store_long_work_report(const char *what, const char *unit, uint64_t done, uint64_t total);
 
 #endif

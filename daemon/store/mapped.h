@@ -16,8 +16,9 @@ struct store_mapped {  /* of one read-only transaction. All zeros: it has read n
     size_t bytes;      /* an estimate of what is mapped */
 };
 
-/* Counts a value that the reader has got, and unmaps the earlier ones if they are many. The
- * transaction has to be read-only, because the values of another one may lie in the heap. */
+/* Accounts for a value that was just read, and unmaps the pages of earlier values once they exceed
+ * a limit. The transaction has to be read-only, because the values of a write transaction may lie
+ * in the heap. */
 void store_mapped_add(struct store_mapped *m, MDB_val value);
 
 #endif

@@ -14,13 +14,13 @@
 
 #define FILE_FLAGS (O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
 
-enum { STEP = 16 << 10 }; /* by which the file grows */
+enum { STEP = 16 << 10 }; /* bytes by which the file grows */
 
 struct store_memo {
     struct store_worker worker;
     struct buf dir, path, content;
     bool is_writing, hangs;
-    bool is_named; /* durably, in its directory. Only the thread uses this */
+    bool is_named; /* the file's directory entry is durable. Only the writing thread uses this */
     int code;      /* of the last write */
 };
 
@@ -36,7 +36,8 @@ static void read_file(const char *path, size_t size_max, struct buf *out)
     }
 }
 
-/* Space is allocated first, so that a full disk leaves the old content whole. */
+/* Overwrites and syncs the cache file, on its thread. Space is allocated first, so that a full disk
+ * leaves the old content intact. Returns 0 or -errno. */
 static int write_file(void *memo, const void *job)
 {
     struct store_memo *m = memo;

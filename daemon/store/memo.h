@@ -1,8 +1,8 @@
-/* memo.h - a small file in log/ that the node can do without.
+/* memo.h - a cache file: a small file in log/ that the node can do without.
  *
- * A thread of its own overwrites the file in place, and syncs it. So its content needs a sum, and
- * old bytes may follow it. Every version of raftd ignores unknown files in log/, and removes them
- * with the store.
+ * A dedicated thread overwrites the file in place and syncs it. So its content needs a checksum,
+ * and old bytes may follow it. Every version of raftd ignores unknown files in log/, and removes
+ * them with the store.
  *
  * Threads: loop thread, while the store is open. Errors: a failed write is a warning in the log. */
 #ifndef RAFTD_STORE_MEMO_H
@@ -14,15 +14,18 @@ struct store_memo;
 
 enum { STORE_MEMO_WAIT_MS = 1000 };
 
-/* Appends what can be read of the file to `found`, at most `size_max` bytes. NULL: there is no
- * thread to write it. */
+/* Opens the cache file `name` in log/, and appends at most `size_max` bytes of its content to
+ * `found`. Returns NULL if the writing thread cannot be started. */
 struct store_memo *store_memo_open(const char *data_dir, const char *name, size_t size_max,
                                    struct buf *found);
-bool store_memo_is_ready(struct store_memo *m);         /* the last write has ended */
-bool store_memo_has_failed(const struct store_memo *m); /* that write; true for NULL */
-void store_memo_write(struct store_memo *m, const struct buf *content); /* if it is ready. Copies */
-/* Waits until it is ready, but at most STORE_MEMO_WAIT_MS, and not again after that. */
+bool store_memo_is_ready(struct store_memo *m); /* true if no write is in progress */
+/* true if the last write failed, or `m` is NULL */
+bool store_memo_has_failed(const struct store_memo *m);
+/* Starts writing a copy of `content` to the file. Call it only if store_memo_is_ready(). */
+void store_memo_write(struct store_memo *m, const struct buf *content);
+/* Waits at most STORE_MEMO_WAIT_MS for the current write, and returns true if it has ended. After
+ * one timeout, later calls do not wait. */
 bool store_memo_wait(struct store_memo *m);
-void store_memo_close(struct store_memo *m); /* waits in the same way */
+void store_memo_close(struct store_memo *m); /* first waits as store_memo_wait() does */
 
 #endif

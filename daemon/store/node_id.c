@@ -10,7 +10,8 @@
 #include "base/fd.h"
 #include "store/files.h"
 
-/* root reads the pages with the rights of the user that can write them. */
+/* If run as root, switches to the user that owns the data, so that the pages are parsed with the
+ * privileges of the user who can write them. Returns false if that fails. */
 static bool become_owner(int dir_fd)
 {
     struct stat st;
@@ -22,7 +23,9 @@ static bool become_owner(int dir_fd)
     return st.st_uid == 0 || !(setgroups(0, NULL) || setgid(st.st_gid) || setuid(st.st_uid));
 }
 
-/* The store's log lines and a core file would only repeat what the next start reports. */
+/* Runs in the child process: reads the environment `name`, writes the result to the pipe `to`, and
+ * exits. Log lines and core files are suppressed, because they would only repeat what the next
+ * start reports. */
 [[noreturn]] static void tell(int dir_fd, const char *name, int to)
 {
     char here[] = ".";

@@ -17,7 +17,7 @@ struct store_offline {
     struct store_rows rows;
     bool has_rows;
     struct blob *membership; /* the newest */
-    raft_term mark_term;     /* of the entry that the mark names; 0: not found in the log */
+    raft_term mark_term;     /* of the last applied entry; 0 if that entry is not in the log */
     uint64_t mark_chain;
     bool is_new_base; /* the log begins after a newer snapshot, not where its record says */
     struct store_found found;
@@ -55,7 +55,7 @@ static int add_entry(void *arg, const struct raft_entry *entry)
     return 0;
 }
 
-/* What is known of an empty log that begins after this point. */
+/* Records the last term, chain value and membership of an empty log that begins after `p`. */
 static void begin_after(struct store_offline *o, const struct raft_point *p)
 {
     o->found.last_term = p->term;
@@ -120,7 +120,8 @@ static int misfit(const struct store_offline *o, const char *why)
     return -RD_ECORRUPT;
 }
 
-/* The rows of a snapshot are durable, and the process ended before it cut the log. */
+/* Returns true if the state is a snapshot beyond the start of the log: its rows became durable, and
+ * the process ended before it cut the log. */
 static bool is_ahead(const struct store_found *f)
 {
     const struct store_mark *m = &f->mark;
@@ -251,8 +252,9 @@ static int cut_log(struct store_offline *o, const struct raft_point *base)
     return store_writer_offline(&o->files.log, o->files.dbi, &commit);
 }
 
-/* The order is that of a node that receives a snapshot. So the transaction of the rows decides,
- * and the next start cuts the log if the last step is missing (trap 42). */
+/* Saves the term, writes the rows and cuts the log, in the same order as a node that receives a
+ * snapshot. So the transaction of the rows decides, and the next start cuts the log if the last
+ * step is missing (trap 42). */
 int store_offline_replace_log(struct store_offline *o, const struct store_checkpoint *state)
 {
     struct store_checkpoint snapshot = *state;

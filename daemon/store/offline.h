@@ -34,26 +34,27 @@ struct store_found {
     uint32_t journal_entries;    /* the last ones, which only the journal has */
     raft_index membership_index; /* the newest in the log, committed or not; 0: none */
     const struct blob *membership;
-    /* 0; or -RD_ECORRUPT after one log line: the rows cannot be used, because their mark cannot be
-     * read or names an entry that this log does not have. */
+    /* 0, or -RD_ECORRUPT (logged) if the rows cannot be used, because their `applied` record is
+     * unreadable or names an entry that this log does not have. */
     int state_code;
     struct store_mark mark;
 };
 
-/* Call this first. It tells the store that this process is a raftctl command: the advice in log
- * lines is for a command, and missing permission is -RD_EPERMISSION. */
+/* Declares that this process is a raftctl command, so that the advice in log lines is for a
+ * command, and missing permission is -RD_EPERMISSION. Call this first. */
 void store_offline_begin(void);
 
 /* Opens and verifies the directory: identities, term and vote, where the log begins, every entry
- * (number, checksum, chain), and that the state's mark matches the log. If a snapshot is durable
- * in state/ and the log was not cut yet, `found` shows what the next start makes of it. Nothing
- * is changed; with `to_change` the caller may change the data later. */
+ * (number, checksum, chain), and that the state's applied position matches the log. If a snapshot
+ * is durable in state/ and the log was not cut yet, `found` shows what the next start makes of it.
+ * Nothing is changed; with `to_change` the caller may change the data later. */
 int store_offline_open(const char *data_dir, bool to_change, struct store_offline **out);
 const struct store_found *store_offline_found(const struct store_offline *o);
 /* Calls cb for every row of the state, in key order. A negative code of cb ends it and is
  * returned. */
 int store_offline_rows(struct store_offline *o, store_row_cb *cb, void *arg);
-/* The same for every entry of the log. */
+/* Calls cb for every entry of the log, in order. A negative code from cb stops the iteration and is
+ * returned. */
 int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg);
 /* Ends the log with a membership in a new term, and replaces the log by a snapshot as of that
  * entry. Of the point of `state`, only the term and the membership are read. The term is saved with
@@ -65,7 +66,7 @@ void store_offline_close(struct store_offline *o);
 struct store_beginning { /* a new store that begins with data */
     raft_id id;
     struct uuid cluster;
-    struct store_mark mark; /* the log begins after it, in its term. Its membership comes from: */
+    struct store_mark mark; /* the log begins after this position, in its term */
     /* Makes the membership, which contains the id of the new store. The caller gets one
      * reference. */
     struct blob *(*membership)(const void *arg, const struct uuid *store);
@@ -84,7 +85,7 @@ int store_offline_make(const char *data_dir, const struct store_beginning *begin
 /* Deletes all data and leaves a new store of the same node. If a call was interrupted, the next
  * one completes it. `id` gets the node id. */
 int store_offline_reset(const char *data_dir, raft_id *id);
-/* Was a reset of this directory interrupted? */
+/* Returns true if a reset of this directory was interrupted. */
 bool store_offline_is_half_reset(const char *data_dir);
 
 enum store_holds {

@@ -21,10 +21,10 @@
 
 #define MAP_SIZE (UINT64_C(16) << 30) /* raftd uses its configured size later */
 
-/* ---- Both ---- */
+/* ---- Shared helpers ---- */
 
-/* Removes what an earlier attempt left, or what is to be deleted. The state goes first, because
- * the log shows whether its node may be removed. */
+/* Deletes state/ and log/. The state goes first, because the log shows whether its node may be
+ * removed. */
 static int remove_store(const struct store_dir *dir)
 {
     int code = store_unfinished_remove_env(dir, STORE_ENV_STATE);
@@ -46,8 +46,8 @@ static int make_store(struct store_dir *dir, raft_id id, struct store_files *fil
     return code;
 }
 
-/* The files have to be closed before the UNFINISHED mark is removed, and the directory stays
- * locked until then. */
+/* Closes both environments but keeps the directory locked. The files have to be closed before
+ * UNFINISHED is removed, and the lock has to last until then. */
 static void close_envs(struct store_files *files)
 {
     store_env_close(&files->state);
@@ -73,8 +73,9 @@ static int refuse_name(const struct store_dir *dir, const char *name)
     return -RD_ENOT_EMPTY;
 }
 
-/* The log is last: when it is written, the store is complete. Until then, UNFINISHED keeps raftd away
- * from rows that do not match their mark. */
+/* Writes the initial rows and then the log of a new store. The store is complete once the log is
+ * written. Until then, UNFINISHED keeps raftd away from rows that do not match their `applied`
+ * record. */
 static int write_all(const struct store_files *files, const struct store_beginning *b,
                      const struct uuid *store)
 {
@@ -118,7 +119,8 @@ static int fill(struct store_dir *dir, const struct store_beginning *b)
     return code ? code : store_unfinished_end(dir);
 }
 
-/* Nothing of value can be in the directory, because it was empty before. */
+/* Removes what a failed store_offline_make() created. Nothing of value can be in the directory,
+ * because it was empty before. */
 static void undo(const char *data_dir, bool was_there)
 {
     struct store_dir dir;
@@ -166,7 +168,8 @@ int store_offline_make(const char *data_dir, const struct store_beginning *b)
 
 /* ---- Reset ---- */
 
-/* Check this first: opening the directory would create it. */
+/* Returns an error unless `data_dir` has a store or an interrupted reset. Call this before opening
+ * the directory, which would create it. */
 static int check_store(const char *data_dir)
 {
     const struct store_dir dir = {NULL, open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
@@ -185,7 +188,8 @@ static int check_store(const char *data_dir)
     return is_store ? 0 : -RD_ECONFIG;
 }
 
-/* Reads the node id before the data with it is deleted. */
+/* Reads the node id and records it in UNFINISHED, before the data that contains it is deleted.
+ * After an interrupted reset, the id comes from UNFINISHED. */
 static int begin_reset(const struct store_dir *dir, raft_id *id)
 {
     struct store_identity identity;
@@ -288,7 +292,8 @@ int store_offline_peek(const char *data_dir, enum store_holds *out)
     return code;
 }
 
-/* The mark is that of a reset, and has to name some node. */
+/* Flags the directory as an unfinished reset while it deletes the store. That flag needs some node
+ * id, so 1 is used. */
 int store_offline_discard(const char *data_dir)
 {
     struct store_dir dir;

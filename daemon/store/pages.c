@@ -64,7 +64,7 @@ struct meta {
     uint16_t flags;
     uint32_t magic, version;
     struct database free, main;
-    uint64_t last; /* page in use */
+    uint64_t last; /* the last page in use */
     uint64_t txn;
 };
 
@@ -99,16 +99,16 @@ struct walk {
     struct store_part *part; /* NULL: the whole file is checked */
     uint64_t bytes_read;     /* of the database being walked */
 
-    /* the database being walked */
+    /* The database being walked: */
     const struct database *database;
     bool is_main, is_free;
-    bool is_partial, is_cut; /* only a part of it is walked, and that part has ended */
+    bool is_partial, is_cut; /* only a part of the database is walked; that part has ended */
     struct database counted;
     struct level levels[LEVELS_MAX];
-    uint8_t key[KEY_MAX]; /* the last one */
+    uint8_t key[KEY_MAX]; /* the last key seen */
     size_t key_size;
     bool key_set;
-    bool key_may_equal; /* it was a separator, so the next one may be equal */
+    bool key_may_equal; /* the last key was a separator, so the next may be equal */
 };
 
 static uint16_t u16_at(const uint8_t *p)
@@ -149,7 +149,8 @@ static struct database database_at(const uint8_t *p)
 
 /* ---- Reading ---- */
 
-/* Reads `size` bytes, of which the file must have `needed`. NULL, or why it cannot. */
+/* Reads up to `size` bytes at `offset`, and at least `needed`. Returns NULL, or the reason for the
+ * failure. */
 static const char *read_some(struct walk *w, uint64_t offset, uint8_t *out, size_t size,
                              size_t needed)
 {
@@ -173,7 +174,8 @@ static const char *read_some(struct walk *w, uint64_t offset, uint8_t *out, size
     return NULL;
 }
 
-/* NULL, or why the bytes cannot be read. A part is read in whole blocks. */
+/* Reads `size` bytes at `offset`. Returns NULL, or the reason for the failure. A partial check
+ * reads whole aligned blocks, for O_DIRECT. */
 static const char *read_at(struct walk *w, uint64_t offset, uint8_t *out, size_t size)
 {
     if (!w->part) {
@@ -192,7 +194,8 @@ static const char *read_at(struct walk *w, uint64_t offset, uint8_t *out, size_t
     return why;
 }
 
-/* Marks these pages as used. */
+/* Records `count` pages from `first` as seen. Returns NULL, or a reason if a page is out of range
+ * or was seen before. */
 static const char *claim(struct walk *w, uint64_t first, uint64_t count)
 {
     w->at = first;
@@ -227,7 +230,8 @@ static size_t node_size(const uint8_t *p, bool is_branch)
     return (NODE_HEADER_SIZE + key_size + value_size + 1) & ~(size_t)1;
 }
 
-/* All nodes are inside the page and fill it from `upper` to its end. */
+/* Checks that all nodes are inside the page and fill it without gaps from `upper` to its end.
+ * Returns NULL, or what is wrong. */
 static const char *check_layout(const struct walk *w, struct level *l, bool is_branch)
 {
     size_t lower = u16_at(l->bytes + 12);
@@ -268,7 +272,7 @@ static struct node node_of(const struct level *l, unsigned i, bool is_branch)
     return n;
 }
 
-/* Compares a key with that of a node. */
+/* Compares a key with the key of a node, in the database's order. The result is as for memcmp(). */
 static int compare(const struct walk *w, const uint8_t *key, size_t size, const struct node *n)
 {
     if (w->database->flags & DATABASE_INTEGER_KEYS && n->key_size == sizeof(uint64_t)) {
@@ -280,15 +284,15 @@ static int compare(const struct walk *w, const uint8_t *key, size_t size, const 
     return order ? order : (size > n->key_size) - (size < n->key_size);
 }
 
-/* Has an earlier part come as far as the key of this node? */
+/* Returns true if an earlier step of a partial check has already covered this node's key. */
 static bool is_passed(const struct walk *w, const struct node *n)
 {
     return w->is_partial && w->part->key_size &&
            compare(w, w->part->key, w->part->key_size, n) >= 0;
 }
 
-/* Keys grow from left to right. A separator is above the keys on its left, and not above those
- * on its right. */
+/* Checks a key's size and that keys increase from left to right. A separator is above the keys on
+ * its left, and not above those on its right. Returns NULL, or what is wrong. */
 static const char *check_key(struct walk *w, const struct node *n, bool is_separator)
 {
     if (n->key_size == 0 || n->key_size > KEY_MAX ||
@@ -310,7 +314,8 @@ static const char *check_key(struct walk *w, const struct node *n, bool is_separ
 
 /* ---- Leaves ---- */
 
-/* `first` is the first page of a large value. */
+/* Checks the header of a large value that begins at page `first`, and records its pages as used.
+ * Returns NULL, or what is wrong. */
 static const char *take_overflow(struct walk *w, uint64_t first, size_t value_size)
 {
     uint8_t header[HEADER_SIZE];
@@ -335,7 +340,8 @@ static const char *take_overflow(struct walk *w, uint64_t first, size_t value_si
     return claim(w, first, count);
 }
 
-/* The value has a count, then the numbers of the pages in falling order. */
+/* Checks a record of the free list, which has a count and then page numbers in descending order,
+ * and records those pages as seen. Returns NULL, or what is wrong. */
 static const char *take_free(struct walk *w, const uint8_t *value, size_t size)
 {
     uint64_t at = w->at;
@@ -359,7 +365,8 @@ static const char *take_free(struct walk *w, const uint8_t *value, size_t size)
     return NULL;
 }
 
-/* Gives a record to the caller of a part, and ends the part when it is large enough. */
+/* Passes a record to the callback of a partial check, and ends the part once enough bytes have been
+ * read. Returns the callback's result. */
 static const char *take_record(struct walk *w, const struct node *n, const uint8_t *value)
 {
     struct store_part *part = w->part;
@@ -488,7 +495,8 @@ static const char *enter(struct walk *w, unsigned depth, uint64_t number)
     return why;
 }
 
-/* Has an earlier part read all below the current node of this branch? */
+/* Returns true if an earlier step of a partial check has covered the whole subtree below the
+ * current node of this branch page. */
 static bool is_child_passed(const struct walk *w, const struct level *l)
 {
     if (l->next + 1 == l->count) {
@@ -585,8 +593,9 @@ static const char *walk_all(struct walk *w, const struct meta *m)
     return why ? why : walk_database(w, &m->free, false, true);
 }
 
-/* Each transaction replaces pages, and lists the old ones as free under its own number. Returns
- * that number, the last key of the free list. 0: there is none, or it cannot be found. */
+/* Returns the last key of the free list, or 0 if there is none or it is unreadable. That key is a
+ * transaction number, because each transaction lists the pages that it replaced under its own
+ * number. */
 static uint64_t last_freed(struct walk *w, const struct database *database)
 {
     struct level *l = &w->levels[0];
@@ -646,17 +655,18 @@ static const char *read_meta(struct walk *w, uint64_t number, struct meta *out)
     return NULL;
 }
 
-/* Transaction n writes meta page n % 2, so the two pages are from consecutive transactions,
- * unless the file is new. With a wrong number LMDB would use the state before the last commit,
- * or take the older page for the newer. */
+/* Returns true if the two meta pages are from consecutive transactions, or the file is new.
+ * Transaction n writes meta page n % 2. With a wrong number, LMDB would use the state before the
+ * last commit, or take the older page for the newer. */
 static bool follow_each_other(const struct meta *newer, const struct meta *older)
 {
     return (newer->txn == 0 && older->txn == 0) ||
            (newer->txn - older->txn == 1 && newer->txn % 2 == newer->number);
 }
 
-/* If LMDB cannot write the meta page of a commit, it restores only the number in the page. So
- * the rest of the older page may be from the transaction that failed. */
+/* Returns true if the free list of a meta page matches the page's transaction number. The older
+ * page may be two ahead, because LMDB restores only the number if it cannot write the meta page of
+ * a commit. */
 static bool is_of_its_number(struct walk *w, const struct meta *m, bool is_older)
 {
     uint64_t freed = last_freed(w, &m->free);

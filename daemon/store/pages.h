@@ -18,12 +18,13 @@
 
 #include "base/buf.h"
 
-/* `path` is the directory of the environment. A missing or empty file is valid. Returns 0; after
- * one log line with file, page and reason -RD_ECORRUPT, or the code of a disk error; without a
- * log line the code of store_long_work_report(). */
+/* Verifies all pages of the environment in the directory `path`. A missing or empty file is valid.
+ * Returns 0; -RD_ECORRUPT or a disk error, after logging file, page and reason; or, without
+ * logging, the code of store_long_work_report(). */
 int store_pages_check(const char *path);
 
-/* The number of the last commit in an open data.mdb; 0: its meta pages do not tell now. */
+/* Returns the number of the last commit in an open data.mdb, or 0 if its meta pages are unreadable
+ * or inconsistent at the moment. */
 uint64_t store_pages_last_commit(int fd);
 
 enum { STORE_KEY_MAX = 511 };
@@ -37,13 +38,14 @@ static inline uint8_t *store_direct_align(uint8_t *memory)
     return memory + (STORE_DIRECT_BLOCK - (uintptr_t)memory % STORE_DIRECT_BLOCK);
 }
 
-/* Returns NULL, or why the record is damaged. */
+/* Checks one record. Returns NULL, or why the record is damaged. */
 typedef const char *store_record_check(void *arg, struct cursor key, struct cursor value);
 
-struct store_part {  /* of a file that is checked piece by piece */
+struct store_part {  /* one step in the check of a file that is checked piece by piece */
     uint64_t bytes;  /* how much of its database to read at once */
-    uint64_t commit; /* that of a read transaction, which has to be open meanwhile */
-    store_record_check *named, *record; /* get each named record, and those of the part */
+    uint64_t commit; /* the id of a read transaction, which has to stay open during the check */
+    /* called for each named record, and for each record of the part */
+    store_record_check *named, *record;
     void *arg;
     uint8_t key[STORE_KEY_MAX]; /* the last record that has passed. The part begins after it */
     size_t key_size;            /* 0: none yet */

@@ -16,7 +16,8 @@ bool store_is_same_file(const struct stat *a, const struct stat *b)
     return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
-/* Notes a truncation, or a `cp` over the open file. Both keep the inode. */
+/* Detects a truncation or a `cp` over the open file, which both keep the inode, and records it in
+ * `f->harm`. */
 static void look_at_content(struct store_open_file *f, const struct stat *open)
 {
     const uint64_t commit = f->is_lmdb ? store_pages_last_commit(f->fd) : 0;
@@ -48,8 +49,10 @@ static bool has_moved(const struct store_open_file *f)
     return place && f->place && place != f->place;
 }
 
-/* Follows the configured path anew, as a start would: through links, and into later mounts. If that
- * fails, for example in a copy that belongs to root, the kernel's path still shows a loss. */
+/* Checks that the file's name still refers to the open file, and adds a finding to `out` if not. It
+ * resolves the configured path anew, as a start would: through links, and into later mounts. If
+ * that fails, for example in a copy that belongs to root, the kernel's path still reveals a
+ * loss. */
 static void look_at_name(const char *directory, struct store_open_file *f, const struct stat *open,
                          struct store_finding *out)
 {

@@ -17,27 +17,28 @@ struct store_presence {
         const char *name; /* in the directory */
         int fd;           /* borrowed; -1: there is no such file */
         bool is_lmdb;
-        bool is_comparable; /* its name and its descriptor showed one file at the start */
-        dev_t device;       /* these two: when its name last led to it */
+        bool is_comparable; /* its name and its descriptor referred to the same file at the start */
+        dev_t device;       /* device and inode when the name last referred to this file */
         ino_t inode;
-        uint64_t place;        /* a hash of the path that the kernel then had for it; 0: unknown */
-        uint64_t size, commit; /* as last seen. raftd lowers neither */
-        const char *harm;      /* to its content, which lasts; NULL: none */
+        uint64_t place; /* a hash of the kernel's path for the file at that time; 0 if unknown */
+        uint64_t size, commit; /* as last seen. raftd never lowers either */
+        const char *harm; /* describes permanent damage to the content; NULL if there is none */
     } files[3];
     struct store_finding names; /* the result of store_presence_check_names() */
 };
 
-/* Call it when the files are open. It makes the first look. The result may be copied, so that
- * another thread has its own. */
+/* Records the initial state of the open data files. The result may be copied, so that another
+ * thread has its own. */
 void store_presence_init(struct store_presence *p, const struct store_files *files, int journal_fd);
-/* The verdict is STORE_SOUND, STORE_UNCHECKED or STORE_LOST. */
+/* Checks that no data file was deleted, replaced, truncated or overwritten. The status is
+ * STORE_SOUND, STORE_UNCHECKED or STORE_LOST. */
 struct store_finding store_presence_look(struct store_presence *p);
 /* Checks only that each file still has its name, and stores the result in `p->names`. This is cheap
  * enough for each batch: it takes one system call for each file. */
 void store_presence_check_names(struct store_presence *p);
 
-/* Do both describe one file? They must be of the same moment, because overlayfs may give a file
- * other numbers when it copies it up. */
+/* Returns true if both results of stat() describe the same file. They must be taken at the same
+ * moment, because overlayfs may renumber a file when it copies it up. */
 bool store_is_same_file(const struct stat *a, const struct stat *b);
 
 #endif

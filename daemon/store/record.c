@@ -35,7 +35,8 @@ static uint8_t *put_uuid(uint8_t *p, const struct uuid *u)
 
 /* ---- Named records ---- */
 
-/* The name is part of the checksum, so one record cannot pass for another. */
+/* Returns the checksum of a named record. It covers the name, so that one record cannot pass for
+ * another. */
 static uint32_t sum_named(const char *name, const uint8_t *record, size_t size)
 {
     return crc32c(crc32c(0, name, strlen(name)), record + 4, size - 4);
@@ -46,7 +47,8 @@ static void seal(const char *name, uint8_t *record, size_t size)
     (void)put_u32(record, sum_named(name, record, size));
 }
 
-/* Leaves the cursor after the checksum. */
+/* Verifies the checksum of a named record, and leaves the cursor `c` after it. Returns NULL, or
+ * what is wrong. */
 static const char *unseal(const char *name, const void *data, size_t size, struct cursor *c)
 {
     if (size < 8) {
@@ -59,7 +61,7 @@ static const char *unseal(const char *name, const void *data, size_t size, struc
     return NULL;
 }
 
-/* A record with the sum of another name has a damaged name. */
+/* Also rejects a record whose checksum fits another name, because its name is then damaged. */
 const char *store_record_check_named(struct cursor name, struct cursor record)
 {
     static const char *const names[] = {STORE_NAME_FMT,  STORE_NAME_HARD, STORE_NAME_BOOT,
@@ -253,7 +255,7 @@ static void put_point(struct buf *out, const struct raft_point *p)
     }
 }
 
-/* Takes the rest of the record. */
+/* Decodes a point from the rest of the record. Returns false if it is invalid. */
 static bool get_point(struct cursor *c, struct raft_point *out)
 {
     struct raft_point p = {.index = cursor_u64(c)};
@@ -329,7 +331,8 @@ const char *store_record_get_mark(const void *data, size_t size, struct store_ma
 
 /* ---- Log records ---- */
 
-/* The index is part of the checksum, so a record under the wrong key is found. */
+/* Returns the checksum of a log record. It covers the index, so that a record under the wrong key
+ * is detected. */
 static uint32_t sum_entry(raft_index index, const uint8_t *record, size_t size)
 {
     uint64_t key = htole64(index);

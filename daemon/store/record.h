@@ -35,7 +35,8 @@
 #define STORE_NAME_SUMMARY "summary"
 #define STORE_NAME_LOG "log"   /* the database of entries, in log/ */
 #define STORE_NAME_ROWS "rows" /* the database of the state's rows, in state/ */
-/* The database of staging.h. An empty one does not disturb the scrub of 0.9.0, because its name sorts first. */
+/* The database of staging.h. If it is empty, it does not disturb the scrub of 0.9.0, because its
+ * name sorts first. */
 #define STORE_NAME_STAGED "incoming"
 
 enum {
@@ -69,12 +70,13 @@ struct store_hard {
 
 struct store_position { /* how much of the journal LMDB has */
     uint32_t pages;     /* size of the journal; 0: there never was one */
-    uint32_t page;      /* where the first batch begins that LMDB does not have, */
-    uint64_t number;    /* and its number */
+    uint32_t page;      /* where the first batch begins that LMDB does not have */
+    uint64_t number;    /* the number of that batch */
     uint64_t held;      /* the highest number that LMDB has from the journal in this run; 0: none */
 };
 
-/* Checks only the sum of a named record. Other names pass, because a later raftd may add some. */
+/* Verifies only the checksum of a named record. Returns NULL, or what is wrong. Unknown names pass,
+ * because a later raftd may add some. */
 const char *store_record_check_named(struct cursor name, struct cursor record);
 
 void store_record_put_position(const struct store_position *position,
@@ -84,9 +86,10 @@ const char *store_record_get_position(const void *data, size_t size, struct stor
 void store_record_put_identity(const struct store_identity *identity,
                                uint8_t out[STORE_IDENTITY_SIZE]);
 const char *store_record_get_identity(const void *data, size_t size, struct store_identity *out);
-/* The format of an identity record, also of an unknown format. 0: it cannot be read. */
+/* Returns the format number in an identity record, even of an unknown format, or 0 if the record is
+ * unreadable. */
 uint32_t store_record_format(const void *data, size_t size);
-bool store_record_reads(uint32_t format); /* does this raftd read the format? */
+bool store_record_reads(uint32_t format); /* true if this raftd can read the format */
 bool store_record_same_identity(const struct store_identity *a, const struct store_identity *b);
 
 void store_record_put_hard(const struct store_hard *hard, uint8_t out[STORE_HARD_SIZE]);
@@ -98,7 +101,8 @@ const char *store_record_get_boot(const void *data, size_t size, uint64_t *incar
 void store_record_put_used(const char *version, struct buf *out);
 const char *store_record_get_used(const void *data, size_t size, char out[STORE_VERSION_SIZE]);
 
-/* The caller gets a reference to the point. */
+/* These encode and decode the log's base and the state's applied position. After decoding, the
+ * caller owns a reference to the point. */
 void store_record_put_base(const struct raft_point *base, struct buf *out);
 const char *store_record_get_base(const void *data, size_t size, struct raft_point *out);
 
@@ -114,11 +118,12 @@ struct store_entry_view { /* a log record, decoded in place */
 };
 
 size_t store_record_entry_size(const struct raft_entry *entry);
-/* `out` has store_record_entry_size() bytes, of any alignment. */
+/* Encodes a log entry into `out`, which has store_record_entry_size() bytes of any alignment. */
 void store_record_put_entry(const struct raft_entry *entry, uint8_t *out);
 const char *store_record_get_entry(raft_index index, const void *data, size_t size,
                                    struct store_entry_view *out);
-/* Copies the payload. The caller gets the reference. */
+/* Builds a log entry from a decoded record. The payload is copied, and the caller owns the
+ * reference to it. */
 struct raft_entry store_record_entry(raft_index index, const struct store_entry_view *view);
 
 #endif

@@ -13,7 +13,7 @@
 
 enum {
     STEP_MAX_MIB = 64,
-    STEP_PART = 16, /* on a small file system: one such part of it */
+    STEP_PART = 16, /* on a small file system, the reservation is 1/STEP_PART of its size */
     BLOCK = 4096,
     OVERHEAD = 128,    /* of a record: its headers, and its share of the branches */
     RECORD_MAX = 1100, /* per BLOCK of a page. Larger records count with pages of their own. */
@@ -54,13 +54,14 @@ void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_ne
 
 /* ---- The file system ---- */
 
-/* ramfs, a tmpfs without a limit and some FUSE file systems report a size of 0. */
+/* Fills `fs`, and returns true if the file system reports a size. ramfs, a tmpfs without a limit
+ * and some FUSE file systems report 0. */
 static bool has_size(const char *path, struct statvfs *fs)
 {
     return statvfs(path, fs) == 0 && fs->f_blocks != 0;
 }
 
-/* Not f_bfree, even for root: on a full btrfs it counts the space for metadata. */
+/* Uses f_bavail even for root, because on a full btrfs f_bfree counts the space for metadata. */
 uint64_t store_free_bytes(const char *path)
 {
     struct statvfs fs;
@@ -90,8 +91,8 @@ static struct measures measure(const struct store_reserve *r)
     return (struct measures){((uint64_t)info.me_last_pgno + 1) * r->env->page, info.me_mapsize};
 }
 
-/* 0, or -errno. Allocates from the beginning: that fills holes, and blocks that are there cost
- * nothing. */
+/* Allocates the data file's blocks up to the offset `to`. Returns 0 or -errno. It starts at offset
+ * 0, which fills holes and costs nothing for existing blocks. */
 static int allocate(const struct store_reserve *r, uint64_t to)
 {
     while (fallocate(store_env_fd(r->env), FALLOC_FL_KEEP_SIZE, 0, (off_t)to) != 0) {
@@ -102,7 +103,8 @@ static int allocate(const struct store_reserve *r, uint64_t to)
     return 0;
 }
 
-/* Blocks that an earlier run has allocated. Needed after a restart on a full file system. */
+/* Returns the bytes already allocated to the data file. After a restart on a full file system, this
+ * is what remains of the earlier reservation. */
 static uint64_t allocated_before(const struct store_reserve *r)
 {
     struct stat file;
@@ -130,8 +132,9 @@ int store_reserve_unshare(const struct store_reserve *r)
     return store_blocks_unshare(store_env_fd(r->env), store_free_bytes(r->env->path) / 2);
 }
 
-/* Only a commit finds out that the disk is low. A quarter of the step has to be left then. A
- * reservation that covers the whole map cannot become low. */
+/* Returns the reserved bytes that must remain for the time in which the disk is low: a quarter of
+ * the step, because only a commit detects that state. Returns 0 if the reservation covers the whole
+ * map, since it then cannot become low. */
 static uint64_t kept_bytes(const struct store_reserve *r, const struct measures *m)
 {
     return r->end >= m->limit ? 0 : r->step / 4;
@@ -145,13 +148,15 @@ static void publish(struct store_reserve *r, const struct measures *m, bool low,
     atomic_store(&r->low, low);
 }
 
-/* The free space is shared by two environments, so each counts half of it. */
+/* Sets the end of the reservation from the free space, without allocating. Each of the two
+ * environments counts half of that space. */
 static void look(struct store_reserve *r, uint64_t used, uint64_t target)
 {
     r->end = min_u64(used + store_reserve_measure_free(r) / 2, target);
 }
 
-/* Returns true if the reservation ends at `target` now. */
+/* Tries to extend the reservation to the offset `target`, and returns true if it reaches that
+ * far. */
 static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
 {
     int code = r->looks ? -EOPNOTSUPP : allocate(r, target);
@@ -168,7 +173,8 @@ static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
     return r->end >= target;
 }
 
-/* Examines the file system once, and reads what other processes may have changed. */
+/* Returns the environment's used size and limit. The first call also examines the file system.
+ * Where blocks cannot be allocated ahead, each call measures the free space again. */
 static struct measures begin(struct store_reserve *r)
 {
     struct measures m = measure(r);
@@ -195,8 +201,8 @@ uint32_t store_reserve_keep(struct store_reserve *r, bool *news)
     return low ? STORE_RESERVE_AGAIN_MS : 0;
 }
 
-/* Reads a record of LMDB's free list: a count, then the numbers of the pages. LMDB does not
- * reuse the pages of the last two commits yet. */
+/* Returns how many pages in a record of LMDB's free list can be reused. The record has a count,
+ * then the page numbers. LMDB does not yet reuse the pages of the last two commits. */
 static uint64_t reusable_in(const MDB_val *key, const MDB_val *freed, size_t last_commit)
 {
     size_t commit;
@@ -207,7 +213,7 @@ static uint64_t reusable_in(const MDB_val *key, const MDB_val *freed, size_t las
     return commit + 2 <= last_commit ? pages : 0;
 }
 
-/* Bytes in pages that the next commit may reuse. They need not be adjacent. */
+/* Returns the bytes in free pages that the next commit may reuse. They need not be adjacent. */
 static uint64_t reusable_bytes(const struct store_reserve *r)
 {
     enum { FREE_PAGES_DBI = 0 }; /* LMDB allows reading it */
@@ -232,7 +238,8 @@ static uint64_t reusable_bytes(const struct store_reserve *r)
     return pages * r->env->page;
 }
 
-/* More space than the map has is not needed: a full map is another error. */
+/* Returns the file offset up to which a commit may write. It is capped at the map size, because a
+ * full map is a different error. */
 static uint64_t end_needed(const struct measures *m, const struct store_need *need,
                            uint64_t reusable)
 {

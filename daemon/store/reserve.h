@@ -19,13 +19,13 @@
 
 #include "store/env.h"
 
-enum { STORE_RESERVE_AGAIN_MS = 1000 }; /* time between two attempts while it is low */
+enum { STORE_RESERVE_AGAIN_MS = 1000 }; /* time between attempts while the reservation is low */
 
 struct store_reserve {
     const struct store_env *env;
     uint64_t end;  /* the file has blocks up to here; 0: not known yet */
     uint64_t step; /* bytes to reserve; 0: not known yet */
-    bool looks;    /* allocates nothing: `end` comes from the free space */
+    bool looks;    /* nothing is allocated, and `end` is derived from the free space */
     _Atomic uint64_t ahead, wanted, kept, free; /* see store_reserve_state */
     _Atomic bool low;
 };
@@ -34,45 +34,49 @@ struct store_reserve_state {
     bool low;
     uint64_t ahead_bytes;  /* beyond what LMDB uses */
     uint64_t wanted_bytes; /* the target for ahead_bytes */
-    uint64_t kept_bytes;   /* of ahead_bytes: what has to be left when it becomes low */
-    uint64_t free_bytes;   /* of the file system, as last measured; UINT64_MAX: unknown */
+    /* the part of ahead_bytes that has to remain when the reservation becomes low */
+    uint64_t kept_bytes;
+    uint64_t free_bytes; /* of the file system, as last measured; UINT64_MAX: unknown */
 };
 
 void store_reserve_init(struct store_reserve *r, const struct store_env *env);
-/* Asks the file system for its free bytes, and keeps them for store_reserve_get(). */
+/* Returns the file system's free bytes, and saves them for store_reserve_get(). */
 uint64_t store_reserve_measure_free(struct store_reserve *r);
-/* Call this at a start, before the functions below: copies the blocks that the file shares with
- * another, if there is space. Returns 0, or the code of a stop (long_work.h). */
+/* Copies the blocks that the data file shares with another file, if there is space. Call it at
+ * startup, before the functions below. Returns 0, or the progress callback's negative code
+ * (long_work.h). */
 int store_reserve_unshare(const struct store_reserve *r);
-/* Call this after a commit. It extends the reservation if half of it is used; usually there is
- * nothing to do. Returns in how many milliseconds it has to be called again, 0: after the next
- * commit. `news`: `low` has changed. */
+/* Extends the reservation if half of it is used. Call it after each commit. Returns the
+ * milliseconds until it has to be called again, or 0 for after the next commit. Sets `news` if
+ * `low` has changed. */
 uint32_t store_reserve_keep(struct store_reserve *r, bool *news);
 struct store_need {       /* the most space that a commit takes */
     uint64_t bytes;       /* at the end of the file: large records need adjacent pages */
     uint64_t pages_bytes; /* in single pages, which may be reused ones */
 };
-/* Is there space for a commit? Tries to reserve more if there is not. */
+/* Returns true if the reservation has space for a commit that takes `need`. Tries to reserve more
+ * if necessary. */
 bool store_reserve_covers(struct store_reserve *r, const struct store_need *need, bool *news);
-/* Bytes for entries that are acknowledged before their commit: reserved, and within the map. */
+/* Returns the bytes available for entries that are acknowledged before their LMDB commit: space
+ * that is both reserved and within the map. */
 uint64_t store_reserve_room(const struct store_reserve *r);
 void store_reserve_get(const struct store_reserve *r, struct store_reserve_state *out);
 
-/* The available bytes, as df(1) shows them. UINT64_MAX: the file system does not say. */
+/* Returns the available bytes of the file system, as df(1) shows them, or UINT64_MAX if unknown. */
 uint64_t store_free_bytes(const char *path);
-uint64_t store_file_system_bytes(const char *path); /* its size */
+uint64_t store_file_system_bytes(const char *path); /* total size, or UINT64_MAX */
 
 /* ---- Arithmetic. Pure. ---- */
 
-/* Bytes to reserve on a file system of that size. */
+/* Returns how many bytes to reserve on a file system of this size. */
 uint64_t store_reserve_step(uint64_t file_system_bytes);
-/* Where the reservation has to end. 0: the present end will do. It is extended if less than half
- * of the step is left. A low reservation needs the whole step to be no longer low. `limit`: LMDB
- * writes nothing after it. */
+/* Returns the file offset to which the reservation has to be extended, or 0 if the present `end` is
+ * enough. It is extended if less than half of `step` is left, or less than all of it while it is
+ * `low`. LMDB writes nothing beyond `limit`. */
 uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64_t limit, bool low);
-/* Adds the space for a record of this size. Large records have pages of their own. */
+/* Adds the space for a record of this size to `need`. Large records have pages of their own. */
 void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_need *need);
 
-enum { STORE_RESERVE_COMMIT_PAGES = 16 }; /* that a commit writes besides its records */
+enum { STORE_RESERVE_COMMIT_PAGES = 16 }; /* pages that a commit writes besides its records */
 
 #endif

@@ -44,7 +44,7 @@ uint64_t store_ring_pages(const struct store_batch *batch)
     return (size + PAGE_CONTENT - 1) / PAGE_CONTENT;
 }
 
-/* `out` has space for it. */
+/* Appends the encoded content of a batch to `out`, which must already have space for it. */
 static void put_content(const struct store_batch *batch, struct buf *out)
 {
     const struct store_hard hard = store_batch_hard(batch);
@@ -65,7 +65,8 @@ static void put_content(const struct store_batch *batch, struct buf *out)
     }
 }
 
-/* The content is spread over the blocks in place, from the last one to the first. */
+/* Encodes the content first, and then spreads it over the blocks in place, from the last block to
+ * the first. */
 void store_ring_encode(const struct uuid *store, uint64_t number, const struct store_batch *batch,
                        struct buf *out)
 {
@@ -112,7 +113,8 @@ static struct block block_at(const struct store_ring *ring, uint64_t at)
     return b;
 }
 
-/* The highest number in the file. Damage matters only where a batch is expected. */
+/* Returns the highest batch number in the journal, and sets `r->is_sound`. A damaged block is no
+ * error here, because damage matters only where a batch is expected. */
 static uint64_t survey(const struct store_ring *ring, struct store_replay *r)
 {
     uint64_t highest = 0;
@@ -130,8 +132,9 @@ static uint64_t survey(const struct store_ring *ring, struct store_replay *r)
     return highest;
 }
 
-/* `content` gets that of the expected batch. It stays empty if a block is older: then the batch
- * was never acknowledged. */
+/* Collects the content of the next expected batch into `content`. That stays empty if one of the
+ * blocks is older, because the batch was then never acknowledged. Returns NULL, or what is
+ * wrong. */
 static const char *gather(const struct store_ring *ring, struct store_replay *r,
                           struct buf *content)
 {

@@ -26,7 +26,7 @@ enum {
 
 uint32_t store_ring_size(uint64_t file_system_bytes); /* in pages */
 uint64_t store_ring_pages(const struct store_batch *batch);
-/* `out` gets its pages, which are 1 to STORE_RING_PAGES_MAX. */
+/* Encodes a batch as journal pages in `out`. It takes 1 to STORE_RING_PAGES_MAX pages. */
 void store_ring_encode(const struct uuid *store, uint64_t number, const struct store_batch *batch,
                        struct buf *out);
 
@@ -40,11 +40,13 @@ struct store_replay {
     struct store_position position; /* in: the record `jrn`. Out: after the last whole batch */
     struct store_shape shape;       /* in: of LMDB. Out: with the tail */
     struct store_tail tail;         /* out; the caller frees it, also after a refusal */
-    bool is_sound;                  /* out: no block has a wrong sum */
+    bool is_sound;                  /* out: no block has a wrong checksum */
     uint64_t offset;                /* out: of the block that was refused */
 };
 
-/* These two return NULL, or why the file is damaged or does not belong to data.mdb. */
+/* store_ring_replay() reads the batches that LMDB lacks into `r`. store_ring_check_unneeded()
+ * checks a journal that needs no replay. Both return NULL, or why the file is damaged or does not
+ * belong to data.mdb. */
 const char *store_ring_replay(const struct store_ring *ring, struct store_replay *r);
 const char *store_ring_check_unneeded(const struct store_ring *ring, struct store_replay *r);
 

@@ -28,7 +28,8 @@ static MDB_val key_of(raft_index *index)
     return (MDB_val){sizeof *index, index};
 }
 
-/* The index at one end of the log; 0 if the log is empty. */
+/* Gets the index of the first or last entry, as `end` says, or 0 if the log is empty. Returns
+ * LMDB's code. */
 static int index_at(MDB_cursor *cursor, MDB_cursor_op end, raft_index *out)
 {
     MDB_val key;
@@ -62,8 +63,8 @@ int store_rlog_bounds(MDB_txn *txn, MDB_dbi dbi, raft_index *first, raft_index *
 
 /* ---- Writing ---- */
 
-/* Deletes records up to `last`, beginning with the one that `first` finds. After a deletion the
- * cursor is before the next record, so MDB_NEXT skips none. */
+/* Deletes log records up to the index `last`, beginning where the cursor operation `first` leads.
+ * After a deletion the cursor is before the next record, so MDB_NEXT skips none. */
 static int delete_records(MDB_cursor *cursor, MDB_val *key, MDB_cursor_op first, raft_index last)
 {
     MDB_val value;
@@ -242,7 +243,8 @@ struct store_walk store_walk_after(const struct raft_point *base, raft_term term
         .next = base->index + 1, .term = base->term, .chain = base->chain, .term_max = term_max};
 }
 
-/* NULL, or why it is not the next entry of this log. */
+/* Checks the index, term and chain value of `entry` against the previous entry, and advances.
+ * Returns NULL, or why it is not the next entry of this log. */
 static const char *walk_on(struct store_walk *w, const struct raft_entry *entry)
 {
     if (entry->index != w->next) {
@@ -365,8 +367,8 @@ int store_rlog_verify(struct store_reader *r, const struct store_trust *trust, s
     return code;
 }
 
-/* The core needs an entry that is missing or damaged, so there is no right answer. The service
- * manager may start raftd again: the next start finds out whether the entry is still needed. */
+/* Logs that an entry which the Raft core needs is missing or damaged, and exits. The service
+ * manager may restart raftd, and the next start finds out whether the entry is still needed. */
 [[noreturn]] static void die_of_bad_entry(const struct store_reader *r, raft_index index,
                                           const char *why)
 {

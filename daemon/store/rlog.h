@@ -1,24 +1,23 @@
-/* rlog.h - the replicated log in its database: write a batch, verify the whole log, read a
- * range.
+/* rlog.h - the replicated log in its database: write a batch, verify the whole log, read a range.
  *
- * Errors:    functions that return `rc` return LMDB's code unchanged, for the files of this
- *            directory only. */
+ * Errors: functions that return LMDB's code unchanged are only for the files of this directory. */
 #ifndef RAFTD_STORE_RLOG_H
 #define RAFTD_STORE_RLOG_H
 
 #include "store/env.h"
 #include "store/store.h"
 
-/* rc. First and last index, 0 and 0 when the log is empty. */
+/* Gets the first and last index of the log, which are both 0 if it is empty. Returns LMDB's
+ * code. */
 int store_rlog_bounds(MDB_txn *txn, MDB_dbi dbi, raft_index *first, raft_index *last);
 
-/* rc. Deletes what batch->base makes needless, cuts the log at batch->first, appends the
- * entries. Log thread. */
+/* Applies a batch to the log: trims it up to batch->base, cuts it at batch->first, and appends the
+ * entries. Runs on the log thread, and returns LMDB's code. */
 int store_rlog_write(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
                      const struct store_batch *batch);
 
-/* The point after which the log begins; index 0: it begins with its first entry. The caller gets
- * a reference. 0, -RD_ECORRUPT or another code after one log line. */
+/* Reads the point after which the log begins; its index is 0 if the log was never trimmed. The
+ * caller gets a reference. Returns 0, or -RD_ECORRUPT or another code after logging the error. */
 int store_rlog_base(const struct store_env *env, MDB_txn *txn, struct raft_point *out);
 
 /* One read transaction and its cursor, renewed for each use. So there is no allocation, and no
@@ -29,9 +28,11 @@ struct store_reader {
     MDB_cursor *cursor;
 };
 
-int store_reader_open(const struct store_env *env, MDB_dbi dbi, struct store_reader *out); /* rc */
+/* returns LMDB's code */
+int store_reader_open(const struct store_env *env, MDB_dbi dbi, struct store_reader *out);
 void store_reader_close(struct store_reader *r);
-int store_reader_begin(struct store_reader *r); /* rc: sees everything committed so far */
+/* Renews the read transaction, so that it sees everything committed so far. Returns LMDB's code. */
+int store_reader_begin(struct store_reader *r);
 void store_reader_end(struct store_reader *r);
 
 /* ---- The rules for damaged entries, which the start and the scrub share. Any thread ---- */
@@ -45,13 +46,15 @@ struct store_walk { /* verifies consecutive entries */
 };
 
 struct store_walk store_walk_after(const struct raft_point *base, raft_term term_max);
-/* Returns why the record with the key `index` is not the next entry of the log. Otherwise it returns
- * NULL and advances, and the caller gets a reference to the entry's data. */
+/* Verifies that the record with the key `index` is the next entry of the log, decodes it into `out`
+ * and advances. Returns NULL, and the caller gets a reference to the entry's data; or returns what
+ * is wrong. */
 const char *store_walk_take(struct store_walk *w, raft_index index, struct cursor record,
                             struct raft_entry *out);
 
-/* Returns true if the state on disk, which is as of `applied`, contains this entry. The log is then
- * repaired by letting it begin after `applied`. NULL: there is no such state. */
+/* Returns true if the state on disk, which is as of `applied`, contains the entry `index`. A
+ * damaged log can then be repaired by letting it begin after `applied`. `applied` is NULL if there
+ * is no usable state. */
 bool store_rlog_can_drop(const struct raft_point *applied, raft_index index);
 void store_rlog_report_drop(const char *path, const struct store_bad_entry *bad);
 
@@ -63,8 +66,9 @@ struct store_trust { /* what a log is verified against */
     struct store_batch tail; /* replaces LMDB's entries from its `first` on */
 };
 
-/* These do the work of store_verify() and store_load() in store.h. 1: an entry up to
- * trust->applied is damaged. */
+/* Verifies the whole log and passes each entry to `cb`, for store_verify(). Returns 0, a negative
+ * code, or 1 if an entry up to trust->applied is damaged. store_rlog_load() reads entries from LMDB
+ * for store_load(). */
 int store_rlog_verify(struct store_reader *r, const struct store_trust *trust, store_entry_cb *cb,
                       void *arg);
 uint32_t store_rlog_load(struct store_reader *r, raft_index first, uint32_t count_max,

@@ -7,7 +7,8 @@
 
 enum { SHORT_MAX = 511, LONG_MARK = 0xff, HASH_END = 9, NAME_SIZE = 17, SIZE_BYTES = 2 };
 
-/* LMDB only reads the data of a put, but its types are not const. */
+/* Wraps const data in an MDB_val. LMDB only reads the data of a put, but its types are not
+ * const. */
 static MDB_val val(const void *data, size_t size)
 {
     union {
@@ -28,7 +29,7 @@ size_t store_row_size(const struct store_row *row)
     return row->key_size + row->value_size + (is_long(row) ? NAME_SIZE + SIZE_BYTES : 0);
 }
 
-/* A damaged one keeps its name, which the state refuses. */
+/* A damaged row with a long key is returned under its stored name, which the state then rejects. */
 struct store_row store_row_read(MDB_val name, MDB_val value)
 {
     const struct store_row plain = {name.mv_data, name.mv_size, value.mv_data, value.mv_size,
@@ -43,7 +44,8 @@ struct store_row store_row_read(MDB_val name, MDB_val value)
     return c.bad ? plain : (struct store_row){key, key_size, c.data, c.left, false};
 }
 
-/* The name that the row has, or else a free one. Clients can choose keys with equal hashes. */
+/* Finds the short name under which a row with a long key is stored, or else a free name. Collisions
+ * are handled because clients can choose keys with equal hashes. Returns LMDB's code. */
 static int find_name(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
                      uint8_t name[NAME_SIZE])
 {

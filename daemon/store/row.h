@@ -16,18 +16,20 @@
 struct store_tally { /* the rows that a scrub has counted so far */
     const struct store_auditor *auditor;
     void *audit;
-    const struct store_part *part; /* has the name of the last one */
-    bool is_void;                  /* the rows have changed in a way that it could not follow */
+    const struct store_part *part; /* has the name of the last row counted */
+    bool is_void;                  /* the rows have changed in a way that invalidates the count */
 };
 
-/* Counts a row as LMDB has it, or with `is_gone` takes it out. */
+/* Adds a row, given in its stored form, to the scrub's tally, or removes it if `is_gone` is set. */
 void store_tally_count(const struct store_tally *tally, struct cursor name, struct cursor value,
                        bool is_gone);
 
-/* Returns LMDB's code. If `tally` is not NULL, it stays true to the rows. */
+/* Writes or deletes one row, and returns LMDB's code. If `tally` is not NULL, it is corrected for
+ * the change. */
 int store_row_write(MDB_txn *txn, MDB_dbi dbi, const struct store_row *row,
                     const struct store_tally *tally);
-struct store_row store_row_read(MDB_val name, MDB_val value); /* borrows */
-size_t store_row_size(const struct store_row *row);           /* of its name and value */
+/* decodes a stored row; borrows its bytes */
+struct store_row store_row_read(MDB_val name, MDB_val value);
+size_t store_row_size(const struct store_row *row); /* stored size of name and value */
 
 #endif

@@ -21,7 +21,8 @@ static struct cursor key_of(const void *rows, uint32_t number)
     return cursor_over(row->key, row->key_size);
 }
 
-/* Under load, most rows are replaced within the same checkpoint. */
+/* Writes the rows of a checkpoint, and only the last version of each, because under load most rows
+ * are replaced within the same checkpoint. Returns LMDB's code. */
 static int put_rows(const struct store_rows *r, MDB_txn *txn,
                     const struct store_checkpoint *checkpoint)
 {
@@ -71,7 +72,8 @@ static int raise_format(const struct store_env *env, MDB_txn *txn, uint32_t form
     return rc ? rc : store_env_put(env, txn, STORE_NAME_FMT, record, sizeof record);
 }
 
-/* rc. Either all of the checkpoint becomes durable, or nothing. */
+/* Writes a checkpoint in one transaction, so that all or none of it becomes durable. Returns LMDB's
+ * code. */
 static int write_checkpoint(const struct store_rows *r, const struct store_checkpoint *checkpoint)
 {
     MDB_txn *txn;
@@ -127,8 +129,9 @@ static int write_in_turn(struct store_rows *r, const struct store_checkpoint *ch
     return rc;
 }
 
-/* The space for the rows, and for copies of the pages that they change: at worst one page per
- * row, or all pages. A snapshot copies none, because it drops them. */
+/* Returns the most disk space that a checkpoint needs: its rows, and copies of the pages that they
+ * change (at worst one page per row, or all pages). A snapshot copies no pages, because it drops
+ * them. */
 static struct store_need need_of_checkpoint(const struct store_rows *r,
                                             const struct store_checkpoint *checkpoint)
 {
@@ -159,8 +162,9 @@ static struct store_need need_of_checkpoint(const struct store_rows *r,
     return need;
 }
 
-/* After a failed write it is unknown what the disk has, as for the log, so the process ends. A
- * full map has changed nothing, and the log still has the entries of these rows. */
+/* Writes one checkpoint, as the job of the state thread. A failed write ends the process, because
+ * the disk's content is then unknown. A full map or disk only returns an error: nothing has
+ * changed, and the log still has the entries of these rows. */
 static int run(void *arg, const void *job)
 {
     struct store_rows *r = arg;
@@ -179,14 +183,16 @@ static int run(void *arg, const void *job)
     const int code = store_fault_of_commit(what, r->env->path, rc);
 
     r->pool_bytes = max_u64(r->pool_bytes, need.bytes + need.pages_bytes);
-    if (!checkpoint->is_staged || checkpoint->rows_count == 0) { /* else the next part needs them */
+    /* otherwise the next part reuses the pool */
+    if (!checkpoint->is_staged || checkpoint->rows_count == 0) {
         store_dirty_pages_free(r->env, r->pool_bytes);
         r->pool_bytes = 0;
     }
     return code;
 }
 
-/* When this reserve stops being low, the loop thread must not see the free space from before. */
+/* Refills the space reservation of state/, as the state thread's upkeep. While it is low, the free
+ * space is measured first, so that the loop thread does not see a stale value when it recovers. */
 static uint32_t keep_space(void *arg, bool *news)
 {
     struct store_rows *r = arg;
@@ -309,7 +315,8 @@ static int load_rows(const struct store_rows *r, MDB_txn *txn, store_row_cb *cb,
     return code;
 }
 
-/* Rows and mark are written in one transaction, so rows without a mark have lost it. */
+/* Checks that there are no rows, in a state without an `applied` record. Both are written in one
+ * transaction, so rows without that record mean damage. */
 static int check_empty(const struct store_rows *r, MDB_txn *txn)
 {
     MDB_stat stat;

@@ -1,11 +1,11 @@
-/* rows.h - the rows of the replicated state in their database, and the job of the state thread:
- * one checkpoint. A checkpoint is durable as a whole, together with a mark that names the last log
- * entry whose result is in the rows.
+/* rows.h - the rows of the replicated state in their database, and the job of the state thread: one
+ * checkpoint. A checkpoint is durable as a whole, together with the `applied` record, which names
+ * the last log entry whose result is in the rows.
  *
- * daemon/core/state defines what a row means. The mark has a digest of the state, so rows that do
- * not match the mark are found when they are read.
+ * daemon/core/state defines what a row means. The `applied` record has a digest of the state, so
+ * rows that do not match it are detected when they are read.
  *
- * Threads:   the loop thread calls these functions. The state thread writes a submitted checkpoint.
+ * Threads: the loop thread calls these functions. The state thread writes a submitted checkpoint.
  * Ownership: as store.h says for checkpoints. */
 #ifndef RAFTD_STORE_ROWS_H
 #define RAFTD_STORE_ROWS_H
@@ -30,31 +30,34 @@ struct store_rows {
     struct store_tally *tally;          /* of the scrub under way, or NULL; guarded by `turns` */
 };
 
-/* 0; -RD_ECORRUPT, -RD_EDISK, -RD_EDISK_FULL after one log line; -errno. Creates the database if
- * it is missing. */
+/* Opens the database of rows, creating it if necessary, and prepares the state thread. Returns 0,
+ * or after logging the error -RD_ECORRUPT, -RD_EDISK, -RD_EDISK_FULL or -errno. */
 int store_rows_init(struct store_rows *r, const struct store_env *env);
 
 /* Deletes the staged rows that an earlier process has left. Call it before the worker starts. If there is
  * no space for that, they stay until the next snapshot or start. */
 void store_rows_drop_staged(struct store_rows *r);
 
-/* Read-only. 0; 1: there is no such database, because nothing was ever checkpointed; or a code. */
+/* Opens the database of rows read-only. Returns 0, a negative code, or 1 if the database does not
+ * exist because no checkpoint was ever written. */
 int store_rows_look(struct store_rows *r, const struct store_env *env);
 
-/* Writes in this thread, for commands on a directory that no raftd uses. 0, or a code after one
- * log line. */
+/* Writes a checkpoint on the calling thread, for commands on a directory that no raftd uses.
+ * Returns 0, or a negative code after logging the error. */
 int store_rows_offline(const struct store_env *env, const struct store_checkpoint *checkpoint);
 
-/* The mark of the rows in this transaction; index 0: there is none. The caller gets a reference.
- * 0, or a code after one log line. */
+/* Reads the log position that the rows reflect in this transaction; its index is 0 if there are no
+ * rows. The caller gets a reference. Returns 0, or a negative code after logging the error. */
 int store_rows_mark(const struct store_rows *r, MDB_txn *txn, struct store_mark *out);
 
-/* Does the work of store_state_load() in store.h. */
+/* Passes every row to `cb`, and stores their applied position in `out`. This implements
+ * store_state_load(). */
 int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
                     struct store_mark *out);
 
-/* snapshot.c: reads all rows as they are at one moment, while checkpoints go on. An open read
- * transaction keeps old pages in use, so each checkpoint makes the file grow. That growth is limited. */
+/* Opens a snapshot, which reads all rows as they are now while checkpoints continue (snapshot.c).
+ * Its read transaction keeps old pages in use, so each checkpoint makes the file grow. That growth
+ * is limited. */
 struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_mark *mark);
 
 #endif

@@ -21,7 +21,7 @@
 enum {
     /* A process cannot end during a sync, so each sync gets only one piece. */
     PIECE_BYTES = 2 << 20,
-    WRITE_MS = 1000, /* no piece begins later */
+    WRITE_MS = 1000, /* no piece is begun after this time */
     WAIT_MS = 3000,
     FREE_SHARE = 4, /* the file takes at most a quarter of the free space */
 };
@@ -101,7 +101,8 @@ static int write_file(void *saved_history, const void *job)
     return code;
 }
 
-/* False: the thread still runs, and keeps the memory until the process ends. */
+/* Writes the file on a new thread, and waits at most WAIT_MS for the result in `code`. Returns
+ * false if the thread still runs; it then keeps `p` until the process ends. */
 static bool write_in_thread(struct saved_history *p, int *code)
 {
     struct store_worker *w = &p->worker;
@@ -182,7 +183,8 @@ bool store_saved_history_read(const char *data_dir, size_t size_max, struct buf 
     return fd >= 0;
 }
 
-/* It needs no sync: if the file comes back after a power cut, it is still true, or does not fit. */
+/* Deletes the saved history without a sync. If the file reappears after a power cut, it is either
+ * still correct or does not match the state. */
 void store_saved_history_remove(const char *data_dir)
 {
     struct paths p = paths_in(data_dir);

@@ -10,9 +10,11 @@
 
 #include "base/buf.h"
 
-/* Takes the bytes of `content`. Returns within 3 s, even if the disk hangs. */
+/* Saves the history of keys to log/history, and takes ownership of the bytes of `content`. Returns
+ * within 3 s, even if the disk hangs. */
 void store_saved_history_write(const char *data_dir, struct buf *content);
-/* Appends at most `size_max` bytes: those that can be read. False: there is no such file. */
+/* Appends at most `size_max` bytes of log/history to `out`. Returns false if the file cannot be
+ * opened. */
 bool store_saved_history_read(const char *data_dir, size_t size_max, struct buf *out);
 void store_saved_history_remove(const char *data_dir);
 

@@ -29,7 +29,8 @@ static bool is_named(struct cursor name, const char *text)
     return name.left == strlen(text) && memcmp(name.data, text, name.left) == 0;
 }
 
-/* The log may be trimmed between two steps. */
+/* Moves the walk past the log's base, given in `record`, because the log may have been trimmed
+ * between two steps. Returns NULL, or why the record is damaged. */
 static const char *skip_trimmed(struct store_scrub *s, struct cursor record)
 {
     struct raft_point base = {0};
@@ -60,13 +61,15 @@ static const char *check_named(void *scrub, struct cursor name, struct cursor va
     return why;
 }
 
-/* Continues after an entry whose term and chain value are not known. */
+/* Restarts the verification of the log after the entry `after`, whose term and chain value are
+ * unknown. */
 static void resume_walk(struct store_scrub *s, raft_index after)
 {
     s->walk = (struct store_walk){.next = after + 1, .lacks_chain = true, .term_max = UINT64_MAX};
 }
 
-/* A damaged entry does not end the step, because the state may contain it, but not a later one. */
+/* Verifies one log record, and remembers it if it is damaged. The step continues, because the state
+ * on disk may contain this entry but not a later damaged one. */
 static const char *check_entry(void *scrub, struct cursor key, struct cursor value)
 {
     struct store_scrub *s = scrub;
@@ -97,8 +100,9 @@ static const char *count_row(void *scrub, struct cursor name, struct cursor valu
 
 /* ---- One step in one file ---- */
 
-/* Opens the current file, which raftd has open as `open_fd`. Returns -errno if it cannot. A file
- * system without O_DIRECT, such as ramfs, has no disk below its cache. */
+/* Opens the current file a second time with O_DIRECT; raftd has it open as `open_fd`. Returns the
+ * descriptor or -errno. A file system without O_DIRECT, such as ramfs, has no disk below its
+ * cache. */
 static int open_direct(const struct store_scrub *s, int open_fd)
 {
     struct buf path = BUF_INIT;
@@ -119,7 +123,8 @@ static int open_direct(const struct store_scrub *s, int open_fd)
     return fd;
 }
 
-/* Returns NULL, or the damage. The transaction keeps later commits from reusing the pages. */
+/* Reads and checks the next part of an environment. Returns NULL, or a description of the damage. A
+ * read transaction keeps later commits from reusing the pages meanwhile. */
 static const char *read_part(struct store_scrub *s, const struct store_env *env)
 {
     const int fd = open_direct(s, store_env_fd(env));
@@ -148,8 +153,8 @@ static bool is_read_error(int error)
            error == EUCLEAN;
 }
 
-/* Takes the result of reading a part: NULL, or why that has failed. True: the part was the last one of
- * its file, or `out` has a final finding. */
+/* Evaluates the result of reading a part, where `why` is NULL or the reason for a failure. Returns
+ * true if the part was the last of its file, or `out` has a final finding. */
 static bool judge_part(struct store_scrub *s, const char *why, struct store_finding *out)
 {
     const char *name = FILE_NAMES[s->file];
@@ -178,7 +183,8 @@ static bool judge_part(struct store_scrub *s, const char *why, struct store_find
 
 /* ---- The log ---- */
 
-/* The entries that the last step has read may have been replaced since, so only their indexes count. */
+/* Checks the next part of the log, and returns true if the log is finished. It resumes by index
+ * alone, because the entries of the previous step may have been replaced since. */
 static bool step_in_log(struct store_scrub *s, struct store_finding *out)
 {
     const struct store_part before = s->part;
@@ -200,7 +206,8 @@ static bool step_in_log(struct store_scrub *s, struct store_finding *out)
     return is_over || (!s->failures && s->walk.next > s->last);
 }
 
-/* Call this when the state has been read. If that has failed, the next scrub decides. */
+/* Reports a damaged log entry in `out`, unless the state on disk can replace it. Call this after
+ * the state has been scrubbed. If the state could not be read, the next scrub decides. */
 static void judge_bad_entry(struct store_scrub *s, struct store_finding *out)
 {
     const struct raft_point *applied = out->verdict == STORE_SOUND ? &s->mark.at : NULL;
@@ -213,7 +220,7 @@ static void judge_bad_entry(struct store_scrub *s, struct store_finding *out)
     }
 }
 
-/* ---- The state. These hold the mutex of the rows ---- */
+/* ---- The state. Callers hold the mutex of the rows ---- */
 
 static void end_count(struct store_scrub *s)
 {
@@ -255,7 +262,8 @@ static bool step_in_state(struct store_scrub *s, struct store_finding *out)
 
 /* ---- The journal. It has at most 16 MiB, and takes one step ---- */
 
-/* Returns 0, or an errno. A read may be short because it has met a bad block. */
+/* Reads the whole file and discards the data. Returns 0 or an errno. It continues after a short
+ * read, which may have met a bad block. */
 static int read_to_end(int fd)
 {
     uint8_t *memory = mem_alloc(STEP_BYTES + STORE_DIRECT_BLOCK);
@@ -280,7 +288,7 @@ static bool step_in_journal(struct store_scrub *s, struct store_finding *out)
     return judge_part(s, NULL, out);
 }
 
-/* ---- The whole ---- */
+/* ---- The whole scrub ---- */
 
 void store_scrub_init(struct store_scrub *s, const struct store_files *files, int journal_fd,
                       struct store_rows *rows, const struct store_auditor *auditor, raft_index last)
@@ -294,7 +302,7 @@ void store_scrub_init(struct store_scrub *s, const struct store_files *files, in
         .part = {.bytes = STEP_BYTES, .named = check_named, .record = check_entry, .arg = s}};
 }
 
-/* Returns true if the current file is finished. */
+/* Runs one step in the current file, and returns true if that file is finished. */
 static bool step(struct store_scrub *s, struct store_finding *out)
 {
     if (s->file != STORE_SCRUB_STATE) {

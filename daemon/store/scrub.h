@@ -1,17 +1,18 @@
 /* scrub.h - reads all of log/ and state/ from the disk while raftd runs, in short steps.
  *
- * It reads with O_DIRECT, and follows the pages itself (pages.h). So it sees what the next boot
- * would see, and no damage can end the process. A step ends at a key, and the next one continues
- * after that key in the newest commit.
+ * The scrub reads with O_DIRECT, and follows the pages itself (pages.h). So it sees what the next
+ * boot would see, and no damage can end the process. A step ends at a key, and the next step
+ * continues after that key in the newest commit.
  *
  * A log entry has its own checksum, but the rows only have one digest. So a checkpoint that changes
- * a row behind the scrub corrects its count (row.h), and checkpoints take turns with its steps.
+ * a row that was already scrubbed corrects the count (row.h), and checkpoints alternate with the
+ * steps.
  *
- * Entries are verified by the rules of the start (rlog.h). A damaged one is judged last, because
- * only a state that has passed the scrub can replace it.
+ * Entries are verified by the same rules as at startup (rlog.h). A damaged entry is evaluated last,
+ * because only a state that has passed the scrub can replace it.
  *
- * The journal only has to be readable, because a start reads all of it. Its content is not verified:
- * LMDB has each of its batches after about a second.
+ * The journal only has to be readable, because a start reads all of it. Its content is not
+ * verified, since LMDB has each of its batches after about a second.
  *
  * Threads: any, one at a time. */
 #ifndef RAFTD_STORE_SCRUB_H
@@ -38,7 +39,7 @@ struct store_scrub {
     struct store_tally tally;
     /* Of the current step: */
     struct store_walk walk;
-    struct store_bad_entry suspect; /* becomes `bad` if each reread finds one */
+    struct store_bad_entry suspect; /* becomes `bad` if each reread finds a damaged entry */
     bool has_database;
     struct store_mark mark; /* without its membership */
 };
@@ -46,8 +47,9 @@ struct store_scrub {
 void store_scrub_init(struct store_scrub *s, const struct store_files *files, int journal_fd,
                       struct store_rows *rows, const struct store_auditor *auditor,
                       raft_index last);
-/* As store_scrub_step() in store.h. */
+/* Runs one step of the scrub. Returns true if the scrub is over and `out` has its result; see
+ * store_scrub_step(). */
 bool store_scrub_run(struct store_scrub *s, struct store_finding *out);
-void store_scrub_done(struct store_scrub *s); /* after the state thread has ended */
+void store_scrub_done(struct store_scrub *s); /* call it after the state thread has ended */
 
 #endif

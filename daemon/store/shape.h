@@ -11,8 +11,8 @@ struct store_shape {
     raft_index last; /* `base` if the log is empty */
 };
 
-/* Makes it the shape after the batch. Returns NULL, or which promise of this node the batch would
- * break; then nothing has changed. */
+/* Updates the tracked term, vote and log bounds for a batch. Returns NULL, or which Raft guarantee
+ * the batch would violate; `shape` is then unchanged. */
 const char *store_shape_advance(struct store_shape *shape, const struct store_batch *batch);
 
 struct store_hard store_batch_hard(const struct store_batch *batch);

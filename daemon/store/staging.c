@@ -32,9 +32,9 @@ static int put_database(MDB_cursor *named, char *name, uint8_t record[DATABASE_S
                           NODE_DATABASE);
 }
 
-/* LMDB cannot rename a database, and a copy would need all rows in one transaction. So this writes the
- * two records as LMDB's own commit does. The handles stay valid, because each transaction reads the
- * record of a database when it first uses it. */
+/* Swaps the records that describe the two databases, writing them as LMDB's own commit does. LMDB
+ * cannot rename a database, and a copy would need all rows in one transaction. The handles stay
+ * valid, because each transaction reads the record of a database when it first uses it. */
 int store_staging_swap(const struct store_env *env, MDB_txn *txn)
 {
     struct database rows = {.name = STORE_NAME_ROWS}, staged = {.name = STORE_NAME_STAGED};
@@ -53,7 +53,7 @@ int store_staging_swap(const struct store_env *env, MDB_txn *txn)
 }
 
 /* Deletes rows from the first one on, until no large value is left. `reader` follows in a read-only
- * transaction, because only that can tell which pages to unmap. */
+ * transaction, because only that shows which pages to unmap. */
 static int delete_large_values(MDB_txn *txn, MDB_dbi dbi, MDB_cursor *reader)
 {
     struct store_mapped mapped = {0};
@@ -76,7 +76,8 @@ static int delete_large_values(MDB_txn *txn, MDB_dbi dbi, MDB_cursor *reader)
     return rc;
 }
 
-/* Without large values, mdb_drop() reads only the branch pages. With them it would map most of the file. */
+/* Deletes the large values first, because with them mdb_drop() would map most of the file. Without
+ * them it reads only the branch pages. */
 int store_staging_empty(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_dbi committed)
 {
     MDB_txn *reading;

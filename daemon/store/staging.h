@@ -8,7 +8,8 @@
 
 #include "store/env.h"
 
-/* Exchanges the contents of the two databases. Call it before the transaction uses either of them. */
+/* Exchanges the contents of the staged and the live database of rows. Call it before the
+ * transaction uses either of them. */
 int store_staging_swap(const struct store_env *env, MDB_txn *txn);
 
 /* Deletes all rows of `dbi`, with a bounded amount of memory. The last commit has these rows in `committed`,

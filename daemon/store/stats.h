@@ -14,8 +14,8 @@ struct store_latency { /* of the last commits; all zero: empty */
 
 void store_latency_add(struct store_latency *l, uint64_t us);
 
-/* By nearest rank: the smallest kept value that is not below `percent` (1..100) of the values.
- * 0: there are none. */
+/* Returns the `percent`th percentile (1..100) of the recent commit times in microseconds, by
+ * nearest rank, or 0 if there are none. */
 uint32_t store_latency_percentile(const struct store_latency *l, uint32_t percent);
 
 #endif

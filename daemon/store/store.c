@@ -28,7 +28,7 @@ struct store {
     struct buf history; /* for store_close() */
 };
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
 static int open_access(struct store *s, const struct store_contents *c)
 {
@@ -148,7 +148,8 @@ void store_close(struct store *s)
 
 /* ---- Use ---- */
 
-/* Makes the log begin after `at`. Earlier entries are not needed, damaged or not. */
+/* Durably trims the log so that it begins after `at`, which drops earlier entries whether damaged
+ * or not. Returns 1, or a negative code. */
 static int begin_after(struct store *s, const struct raft_point *at, struct store_info *info)
 {
     const struct store_batch batch = {.seq = 1, .base = at};
@@ -293,7 +294,8 @@ bool store_scrub_step(struct store *s, struct store_finding *out)
     return store_scrub_run(&s->scrub, out);
 }
 
-/* A trim reaches LMDB a second after its batch, so a scrub may meet an entry that is already trimmed. */
+/* Ignores an entry that is already trimmed. The scrub may meet one, because a trim reaches LMDB a
+ * second after its batch. */
 raft_index store_scrub_entry_to_drop(struct store *s)
 {
     const struct store_bad_entry *bad = &s->scrub.bad;

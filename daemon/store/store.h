@@ -38,11 +38,11 @@ struct store_info { /* what store_open() found or created */
     raft_id vote;
     uint32_t loyal_ms; /* see raft_save */
     struct raft_point
-        base;         /* the log begins after it; index 0: with its first entry. The store's */
-    raft_index first; /* of the log; 0: empty */
-    raft_index last;  /* the index of base if the log is empty */
-    bool created;     /* the store is new */
-    uint32_t format;  /* of the directory */
+        base; /* the log begins after it; index 0 if it was never trimmed. Owned by the store */
+    raft_index first;                 /* of the log; 0: empty */
+    raft_index last;                  /* the index of base if the log is empty */
+    bool created;                     /* the store is new */
+    uint32_t format;                  /* of the directory */
     char used_by[STORE_VERSION_SIZE]; /* the version of raftd that started before; "": unknown */
 };
 
@@ -51,10 +51,10 @@ struct store_step {   /* progress of long work: reading and verifying a director
     const char *unit; /* "entries" */
     uint64_t done, total;
 };
-/* Call this before store_open(). `cb` is called for each piece of such work, thousands of times
- * a second. It returns 0 or a negative code. After a negative code the work stops at once, and
- * the function that did it returns that code without a log line. There is one callback for the
- * process; NULL: none. */
+/* Sets the process-wide callback for the progress of long work, or none if `cb` is NULL. Call this
+ * before store_open(). `cb` is called thousands of times a second, and returns 0 or a negative
+ * code. A negative code stops the work at once, and the function that did the work returns it
+ * without logging. */
 typedef int store_progress_cb(void *arg, const struct store_step *step);
 void store_set_progress(store_progress_cb *cb, void *arg);
 
@@ -69,12 +69,13 @@ void store_set_progress(store_progress_cb *cb, void *arg);
  *   -RD_EDISK, -RD_EDISK_FULL */
 int store_open(const struct store_config *config, struct store **out, struct store_info *info);
 
-/* Call this before store_start(). Reads and verifies the whole log: no gaps, CRC, chain, terms.
- * cb gets every entry in order (borrowed). Returns -RD_ECORRUPT after one log line with index
- * and reason. A negative code of cb ends the work, too, and is returned. 1: a damaged entry is
- * not needed, because the state on disk, which is as of `applied`, has it. The log begins after
- * `applied` now, durably, and `info` says so. Discard what cb made of the entries and begin
- * again. */
+/* Reads and verifies the whole log (no gaps, CRC, chain, terms), and passes every entry to cb in
+ * order (borrowed). Call this before store_start(). Returns 0, a negative code of cb, or
+ * -RD_ECORRUPT after logging index and reason.
+ *
+ * Returns 1 if a damaged entry is not needed, because the state on disk, which is as of `applied`,
+ * contains it. The log then durably begins after `applied`, and `info` says so. Discard what cb
+ * made of the entries, and begin again. */
 typedef int store_entry_cb(void *arg, const struct raft_entry *entry);
 int store_verify(struct store *s, const struct raft_point *applied, store_entry_cb *cb, void *arg,
                  struct store_info *info);
@@ -87,10 +88,11 @@ int store_start(struct store *s);
 void store_close(struct store *s);
 int store_event_fd(const struct store *s);
 
-/* The saved history (saved_history.h). store_leave_history() takes the bytes, and store_close() writes them
- * last, when everything else is durable. */
+/* Hands the history of keys to the store, which takes ownership of the bytes. store_close() writes
+ * them last, when everything else is durable (saved_history.h). */
 void store_leave_history(struct store *s, struct buf *history);
-bool store_read_history(const struct store *s, size_t size_max, struct buf *out); /* false: none */
+/* false if there is none */
+bool store_read_history(const struct store *s, size_t size_max, struct buf *out);
 void store_remove_history(const struct store *s);
 
 /* One group commit. A crash may undo a `base` without `reset`: then the log begins earlier. */
@@ -101,7 +103,7 @@ struct store_batch {
     raft_term term;                /* never below the saved term */
     raft_id vote;                  /* 0: no vote in this term */
     uint32_t loyal_ms;             /* see raft_save */
-    const struct raft_point *base; /* first delete the entries up to this point. NULL: do not */
+    const struct raft_point *base; /* first delete the entries up to this point; NULL for no trim */
     bool reset;                    /* with base: delete all other entries, too */
     raft_index first; /* index of entries[0]; old entries from there on are cut. 0: no entries */
     const struct raft_entry *entries; /* contiguous indexes */
@@ -113,32 +115,34 @@ struct store_batch {
  * the saved term, change the vote within a term, leave a gap in the log, or have an entry with a
  * term above the saved one. */
 void store_submit(struct store *s, const struct store_batch *batch);
-/* The seq of the batch that completed since the last call, 0: none. Clears store_event_fd().
- * -RD_EMAP_FULL: the map is full (one line was logged). Completed batches stay durable.
- * Nothing that depends on the batch in flight may leave, and the process must end with that code.
- * Any other failure has ended the process already. A batch without enough space on the file
- * system stays in flight until there is space. */
+/* Sets `seq` to the batch that has completed since the last call, or to 0, and clears
+ * store_event_fd(). A batch that lacks disk space stays in flight until there is space.
+ *
+ * Returns 0, or -RD_EMAP_FULL (logged) if the map is full. Completed batches then stay durable, but
+ * nothing that depends on the batch in flight may be sent, and the process must end with that code.
+ * Any other failure has already ended the process. */
 int store_completed(struct store *s, uint64_t *seq);
-/* Says whether the files still had their names after the sync of the batch that has just completed.
- * With STORE_LOST, the next start would not find that batch. Valid until the next store_submit(). */
+/* Returns whether the data files still had their names after the sync of the batch that has just
+ * completed. With STORE_LOST, the next start would not find that batch. Valid until the next
+ * store_submit(). */
 const struct store_finding *store_batch_finding(const struct store *s);
 
 /* ---- The rows of the state, written later than the log ---- */
 
-struct store_mark {       /* says which state the rows are */
+struct store_mark {       /* the log position that the rows reflect */
     struct raft_point at; /* index 0: nothing was applied and there are no rows */
     uint64_t revision;
     uint64_t digest; /* of all rows */
-    bool installed;  /* they came as a snapshot, so the log may end earlier */
+    bool installed;  /* the rows came as a snapshot, so the log may end earlier */
 };
 
-/* Call this between store_open() and store_start(). cb gets every row (borrowed).
- * The caller gets a reference to the mark. -RD_ECORRUPT after one log line. A negative code of
- * cb ends the work, too, and is returned. */
+/* Passes every row of the state to cb (borrowed), and gives the caller a reference to their applied
+ * position in `out`. Call this between store_open() and store_start(). Returns 0, -RD_ECORRUPT
+ * after logging, or the negative code with which cb stopped the work. */
 typedef int store_row_cb(void *arg, const void *key, size_t key_size, const void *value,
                          size_t value_size);
 int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_mark *out);
-/* Appends the last summary that a checkpoint had, if there is one. */
+/* Appends the summary that was last stored with a checkpoint to `out`, if there is one. */
 void store_state_summary(struct store *s, struct buf *out);
 
 struct store_row {
@@ -149,13 +153,15 @@ struct store_row {
     bool deleted;
 };
 
-static inline uint32_t store_format_for(unsigned level) /* format 3 belongs to log/ */
+/* Returns the disk format that the rows of a state at this feature level need. Format 3 is skipped,
+ * because it belongs to log/. */
+static inline uint32_t store_format_for(unsigned level)
 {
     return level < 3 ? level : level + 1;
 }
 
 struct store_checkpoint {
-    uint32_t format; /* that the rows need: store_format_for() the level of their state */
+    uint32_t format; /* the format that the rows need, from store_format_for() */
     bool anew;       /* these are all rows: delete the old ones */
     /* The rows are a part of a snapshot. They and `anew` change only the staged rows, which a restart
      * deletes, and the other fields are not used. */
@@ -163,7 +169,7 @@ struct store_checkpoint {
     bool takes_staged; /* first, the staged rows replace the old ones */
     const struct store_row *rows;
     uint32_t rows_count;
-    struct store_mark mark; /* the log has to have every entry up to it durably */
+    struct store_mark mark; /* the log must durably have every entry up to this position */
     struct cursor summary; /* for store_state_summary(); borrowed like the rows, and may be empty */
 };
 
@@ -171,23 +177,24 @@ struct store_checkpoint {
  * until it completes. */
 void store_state_submit(struct store *s, const struct store_checkpoint *checkpoint);
 bool store_state_is_idle(
-    struct store *s); /* no checkpoint is in flight or completed and not taken */
+    struct store *s); /* true if no checkpoint is in flight, and no result waits */
 int store_state_event_fd(const struct store *s);
-/* true: the checkpoint completed since the last call. `code` is 0, or a reason why nothing was
- * written: -RD_EMAP_FULL, the map is full (one line was logged); -RD_EDISK_FULL, the file system
- * has no space for it. Any other failure has ended the process. */
+/* Returns true if the submitted checkpoint has completed since the last call. `code` is then 0, or
+ * says why nothing was written: -RD_EMAP_FULL (logged) or -RD_EDISK_FULL. Any other failure has
+ * ended the process. */
 bool store_state_completed(struct store *s, int *code);
 
 /* ---- Snapshots of the rows. Any thread may use one, but only one thread at a time ---- */
 
 struct store_snapshot;
 
-/* The rows as they are on disk now; later checkpoints do not change them. The caller gets a
- * reference to their mark. NULL: there are no rows, or an error, which was logged in one line. */
+/* Opens a snapshot of the rows as they are on disk now, which later checkpoints do not change. The
+ * caller gets a reference to their applied position. Returns NULL if there are no rows, or after
+ * logging an error. */
 struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *mark);
-/* The next row, borrowed until the next call. Returns 1; 0: there are no more rows;
- * -RD_ENOT_READY: the snapshot has been open for so long that the file has grown too much, so
- * close it; -RD_ECORRUPT after one log line. */
+/* Gets the next row of a snapshot, borrowed until the next call. Returns 1, or 0 at the end.
+ * Returns -RD_ENOT_READY if the snapshot has been open so long that the file has grown too much,
+ * and has to be closed; or -RD_ECORRUPT after logging. */
 int store_snapshot_next(struct store_snapshot *snapshot, struct store_row *out);
 void store_snapshot_close(struct store_snapshot *snapshot);
 
@@ -199,20 +206,24 @@ uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t by
 
 /* ---- Checks while raftd runs. They wait for the disk, so each needs a thread of its own ---- */
 
-/* Are the open files still those of the data directory (presence.h)? After store_start(). */
+/* Checks that the open files are still those in the data directory (presence.h). Call it after
+ * store_start(). */
 struct store_finding store_look(struct store *s);
 
-struct store_auditor { /* knows what rows mean. Any thread may call it, one at a time */
+struct store_auditor { /* checks rows against their digest. Any thread may call it, one at a time */
     void *(*open)(void);
-    void (*count)(void *audit, const struct store_row *row); /* `deleted`: take it out again */
+    /* removes the row again if it is `deleted` */
+    void (*count)(void *audit, const struct store_row *row);
     bool (*matches)(void *audit, const struct store_mark *mark);
     void (*close)(void *audit);
 };
 
-/* Prepares a read of all files (scrub.h), on the loop thread. An earlier one must be over. */
+/* Prepares a scrub, which reads and verifies all data files (scrub.h). Call it on the loop thread,
+ * after any earlier scrub is over. */
 void store_scrub_begin(struct store *s, const struct store_auditor *auditor);
-/* Reads the next part. True: the scrub is over, and `out` has its result. False with STORE_UNCHECKED:
- * a read has failed, and the next step repeats it, so give the disk some time. */
+/* Scrubs the next part of the files. Returns true if the scrub is over and `out` has its result.
+ * False with STORE_UNCHECKED means that a read has failed and the next step repeats it, so give the
+ * disk some time. */
 bool store_scrub_step(struct store *s, struct store_finding *out);
 
 struct store_bad_entry {
@@ -221,9 +232,9 @@ struct store_bad_entry {
     raft_index applied; /* the state on disk contains the entries up to this one */
 };
 
-/* Call this on the loop thread after a scrub that ended with STORE_SOUND. If the log has damaged entries
- * that the state on disk contains, it logs one warning and returns the last of them, which the caller
- * has to trim. Otherwise it returns 0. */
+/* Returns the index of the last damaged log entry that the state on disk contains, after logging a
+ * warning, or 0 if there is none. The caller has to trim the log up to that entry. Call this on the
+ * loop thread after a scrub that ended with STORE_SOUND. */
 raft_index store_scrub_entry_to_drop(struct store *s);
 
 /* ---- Space on the file system ---- */
@@ -233,13 +244,14 @@ struct store_space {
     const char *path;                /* of that environment, or of log/ */
     uint64_t free_bytes;             /* of the file system at the last attempt */
     uint64_t log_bytes, state_bytes; /* reserved ahead, beyond what each uses */
-    uint64_t log_kept_bytes;         /* of log_bytes: for the time in which the disk is low */
-    uint64_t log_tail_bytes;         /* of the records that only the journal has */
-    uint64_t wanted_bytes;           /* the target for each of the two */
+    /* the part of log_bytes that is kept for the time in which the disk is low */
+    uint64_t log_kept_bytes;
+    uint64_t log_tail_bytes; /* of the records that only the journal has */
+    uint64_t wanted_bytes;   /* the target for each of the two */
 };
 
-/* Makes no system call, so it can be called in every turn. When `low` changes, store_event_fd()
- * or store_state_event_fd() becomes readable. */
+/* Gets the state of the disk space reservations. It makes no system call, so it can be called in
+ * every turn. When `low` changes, store_event_fd() or store_state_event_fd() becomes readable. */
 void store_space_get(const struct store *s, struct store_space *out);
 
 struct store_stats {
@@ -247,16 +259,18 @@ struct store_stats {
     uint64_t log_bytes, state_bytes;       /* of pages in use, and of the tails */
     uint64_t free_bytes; /* of the file system, up to 1 s old; UINT64_MAX: unknown */
 };
-/* These three touch no file: the store's threads keep the numbers up to date. */
+/* These three return statistics without touching a file, because the store's threads keep the
+ * numbers up to date. */
 void store_stats_get(struct store *s, struct store_stats *out); /* sorts the commit times */
-uint64_t store_disk_free(const struct store *s);                /* only its free_bytes */
+uint64_t store_disk_free(const struct store *s);                /* free_bytes of the stats */
 uint64_t store_log_bytes(struct store *s); /* as in the stats; cheap enough for every commit */
 
-/* The node id of a data directory, also while a raftd uses it. 0: it has none, or cannot be read.
- * `is_used`: it has votes or entries, so no other node can use it. Changes and logs nothing. It
- * forks, so call it before there is a second thread. */
+/* Returns the node id of a data directory, even while a raftd uses it, or 0 if it has none or is
+ * unreadable. Sets `is_used` if the store has votes or entries, so that no other node can use it.
+ * Changes and logs nothing. It forks, so call it before there is a second thread. */
 raft_id store_node_id(const char *data_dir, bool *is_used);
-/* Returns true if that node has already run as a member with this data. Forks in the same way. */
+/* Returns true if node `id` has already run as a member with this data directory. It forks, so call
+ * it before there is a second thread. */
 bool store_has_run(const char *data_dir, raft_id id);
 
 #endif

@@ -29,7 +29,8 @@ static void cut_from(struct store_tail *t, raft_index first)
     }
 }
 
-/* `first` stays set even if no entry is left, because LMDB may have later entries that were cut. */
+/* Drops the tail's entries up to `base`, and records the new base. `first` stays set even if no
+ * entry is left, because LMDB may have later entries that were cut. */
 static void trim(struct store_tail *t, const struct raft_point *base)
 {
     uint32_t dropped = 0;

@@ -19,15 +19,17 @@ struct store_tail { /* all zeros: empty */
     uint64_t bytes; /* of the entries' records */
 };
 
-/* The batch fits the log (store_shape_advance()), and is no reset. */
+/* Merges a batch into the tail. The batch must fit the log (store_shape_advance()), and must not be
+ * a reset. */
 void store_tail_add(struct store_tail *t, const struct store_batch *batch);
-void store_tail_done(struct store_tail *t); /* it is empty afterwards */
-/* Borrows the tail. It may have a `first` and no entries, and then only cuts. */
+void store_tail_done(struct store_tail *t); /* leaves the tail empty */
+/* Returns the tail as one batch, which borrows from it. The batch may have a `first` and no
+ * entries, and then only truncates the log. */
 struct store_batch store_tail_batch(const struct store_tail *t);
 
 bool store_tail_decides(const struct store_tail *t,
-                        raft_index index); /* it is at or after `first` */
+                        raft_index index); /* true if `index` is at or after `first` */
 const struct raft_entry *store_tail_entry(const struct store_tail *t,
-                                          raft_index index); /* or NULL */
+                                          raft_index index); /* NULL if the tail lacks it */
 
 #endif

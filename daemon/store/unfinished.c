@@ -32,7 +32,8 @@ raft_id store_unfinished_node(const struct store_dir *dir, const char *what)
     return (raft_id)node;
 }
 
-/* A change of names in a directory is durable after the directory was synced. */
+/* Syncs the data directory after a change of its names, unless that change failed with the errno
+ * `error`. Returns 0, or a negative code after logging either failure. */
 static int synced(const struct store_dir *dir, int error)
 {
     if (!error && fsync(dir->fd) != 0) {

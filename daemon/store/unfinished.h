@@ -13,10 +13,12 @@
 #include "core/raft/types.h"
 #include "store/dir.h"
 
-/* The node for which the command `what` is unfinished here; 0: it is not. */
+/* Returns the node id for which the command `what` was interrupted in this directory, or 0 if it
+ * was not. */
 raft_id store_unfinished_node(const struct store_dir *dir, const char *what);
 
-/* Both are durable when they return. store_unfinished_begin() replaces an older mark. */
+/* These durably create and remove the UNFINISHED link. store_unfinished_begin() replaces an older
+ * one. */
 int store_unfinished_begin(const struct store_dir *dir, const char *what, raft_id node);
 int store_unfinished_end(const struct store_dir *dir);
 

@@ -32,7 +32,8 @@ static void poke(struct store_worker *w, bool news)
     }
 }
 
-/* The caller holds the mutex. It is released while the chore runs. The same goes for run_job(). */
+/* Runs the upkeep callback, if there is one. The caller holds the mutex, which is released
+ * meanwhile, as in run_job(). */
 static void run_chore(struct store_worker *w)
 {
     bool news = false;
@@ -62,12 +63,13 @@ static void run_job(struct store_worker *w)
     w->phase = STORE_DONE;
     (void)pthread_cond_signal(&w->wake);
     w->signals++;
-    (void)pthread_mutex_unlock(&w->mutex); /* or the loop thread wakes only to wait for it */
+    /* otherwise the loop thread wakes only to wait for the mutex */
+    (void)pthread_mutex_unlock(&w->mutex);
     signal_loop(w);
     (void)pthread_mutex_lock(&w->mutex);
 }
 
-/* false: `ms` have passed. */
+/* Waits on the worker's condition variable. Returns false if `ms` pass without a wake-up. */
 static bool wait_for_wake(struct store_worker *w, uint32_t ms)
 {
     const struct timespec until = mono_wait_until(ms);
@@ -75,7 +77,8 @@ static bool wait_for_wake(struct store_worker *w, uint32_t ms)
     return pthread_cond_timedwait(&w->wake, &w->mutex, &until) != ETIMEDOUT;
 }
 
-/* false: the worker was told to stop, and there is no job. */
+/* Waits for the next job, and runs the upkeep when it is due. Returns false if the worker has to
+ * stop and there is no job. */
 static bool wait_for_job(struct store_worker *w)
 {
     while (w->phase != STORE_BUSY && !w->stopping) {
@@ -152,8 +155,9 @@ int store_worker_start(struct store_worker *w)
     return code;
 }
 
-/* false: the thread still works after CLOSE_WAIT_MS. pthread_timedjoin_np() was not used because
- * it takes the time of day: if the clock is set forward, the wait ends at once. */
+/* Waits for the current job to end, or with `of_thread` for the thread. Returns false after
+ * CLOSE_WAIT_MS. pthread_timedjoin_np() is unsuitable, because its wait ends at once if the wall
+ * clock is set forward. */
 static bool wait_for_end(struct store_worker *w, bool of_thread)
 {
     const struct timespec until = mono_wait_until(CLOSE_WAIT_MS);
@@ -171,8 +175,8 @@ static bool wait_for_end(struct store_worker *w, bool of_thread)
     return ended;
 }
 
-/* The file is valid without the running job, so a disk that does not answer must not keep the
- * process from ending. */
+/* Waits for the job or the thread to end, and exits the process after a timeout. The file is valid
+ * without the running job, so a hung disk must not keep the process from ending. */
 static void wait_or_exit(struct store_worker *w, bool of_thread)
 {
     if (!wait_for_end(w, of_thread)) {
@@ -216,7 +220,8 @@ void store_worker_submit(struct store_worker *w, const void *job)
     (void)pthread_cond_signal(&w->wake);
 }
 
-/* The thread may be about to write the last one, for which it needs no mutex. */
+/* Reads all pending signals from the eventfd. It may wait briefly, because the thread writes the
+ * last signal after it has released the mutex. */
 static void take_signals(struct store_worker *w)
 {
     uint64_t count;

@@ -1,12 +1,12 @@
-/* worker.h - a thread that runs one job at a time. After each job it runs its chore: work that no
+/* worker.h - a thread that runs one job at a time. After each job it runs its upkeep: work that no
  * caller waits for, such as reserving disk space.
  *
- * A mutex guards the slot for the job. The eventfd tells the loop thread that there is a result,
- * or that the chore has changed something. Each LMDB environment has one worker, and only the
+ * A mutex guards the slot for the job. The eventfd notifies the loop thread that there is a result,
+ * or that the upkeep has changed something. Each LMDB environment has one worker, and only the
  * worker writes to the environment.
  *
- * Threads:   all functions on the loop thread, except store_worker_pause(); `run` and `chore`
- *            run on the worker's thread.
+ * Threads: all functions on the loop thread, except store_worker_pause(). Both callbacks run on the
+ * worker's thread.
  * Ownership: a job stays the caller's, and unchanged until its result is taken. */
 #ifndef RAFTD_STORE_WORKER_H
 #define RAFTD_STORE_WORKER_H
@@ -22,12 +22,12 @@ enum store_phase {
     STORE_DONE, /* the result waits for the loop thread */
 };
 
-/* Returns 0, or a code that store_worker_take() passes on. After an error that must stop
- * everything it ends the process. */
+/* Runs one job. Returns 0, or a code that store_worker_take() passes on. After a fatal error it
+ * ends the process. */
 typedef int store_job(void *arg, const void *job);
-/* Runs at the start, and after the result of each job was reported, so that nothing waits for
- * it. Returns in how many milliseconds it wants to run again if no job comes first; 0: only
- * after the next job. `news`: the loop thread has to look at what the chore did. */
+/* Does the upkeep, at the start and after the result of each job was reported, so that nothing
+ * waits for it. Returns the milliseconds until it should run again if no job comes first, or 0 for
+ * only after the next job. Sets `news` to wake the loop thread. */
 typedef uint32_t store_chore(void *arg, bool *news);
 
 struct store_worker {
@@ -40,12 +40,12 @@ struct store_worker {
     bool started;
     pthread_t thread;
     pthread_mutex_t mutex; /* guards everything below */
-    pthread_cond_t wake;   /* for the thread; at the end for the loop thread, see `ended` */
+    pthread_cond_t wake;   /* wakes the thread; at shutdown it also wakes the loop thread */
     bool stopping;
     bool finishing; /* the loop thread waits for the job, which must not pause any more */
     bool ended;
-    uint64_t signals; /* for the eventfd, and not read yet */
-    bool poked;       /* the eventfd is readable because of news, not of a result */
+    uint64_t signals; /* eventfd signals that were not read yet */
+    bool poked;       /* the eventfd is readable because of the upkeep, and not of a result */
     uint32_t chore_in_ms;
     enum store_phase phase;
     const void *job;
@@ -54,21 +54,24 @@ struct store_worker {
 };
 
 int store_worker_init(struct store_worker *w, const char *name, const char *path, store_job *run,
-                      store_chore *chore, void *arg); /* 0, -errno */
-/* Finishes the running job. If the disk does not answer for 5 s, the process ends with one log
- * line and status 81. */
+                      store_chore *chore, void *arg); /* returns 0 or -errno */
+/* Waits for the running job, stops the thread and frees its resources. If the disk does not answer
+ * for 5 s, the process logs an error and exits with status 81. */
 void store_worker_done(struct store_worker *w);
-/* The same, but the result can be taken, and further jobs submitted. None of them pauses. */
+/* Waits for the running job as store_worker_done() does, but keeps the thread, so that the result
+ * can be taken and further jobs submitted. From now on, no job pauses. */
 void store_worker_finish(struct store_worker *w);
-int store_worker_start(struct store_worker *w); /* 0, -errno */
+int store_worker_start(struct store_worker *w); /* returns 0 or -errno */
 
-/* Asserts that the slot is free: then no thread reads the last job any more. */
+/* Asserts that the worker has no job and no uncollected result, so that no thread reads the last
+ * job any more. */
 void store_worker_check_free(struct store_worker *w);
-void store_worker_submit(struct store_worker *w, const void *job); /* asserts the same */
-/* For a job that cannot go on yet: waits, on the worker's thread. `news` as in store_chore.
- * false: the worker was told to stop. */
+void store_worker_submit(struct store_worker *w, const void *job); /* the worker must be idle */
+/* Sleeps for up to `ms` on the worker's thread, for a job that cannot continue yet. With `news`, it
+ * first wakes the loop thread. Returns false if the worker is being stopped. */
 bool store_worker_pause(struct store_worker *w, uint32_t ms, bool news);
-/* false: there is no result yet. Clears the eventfd and frees the slot. */
+/* Collects the result of the last job, frees the slot and clears the eventfd. Returns false if
+ * there is no result yet. */
 bool store_worker_take(struct store_worker *w, int *code, uint64_t *took_us);
 bool store_worker_is_idle(struct store_worker *w);
 

@@ -39,7 +39,8 @@ int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
     return rc;
 }
 
-/* rc. Either all of it becomes durable, or nothing. */
+/* Writes a commit in one transaction, so that all or none of it becomes durable. Returns LMDB's
+ * code. */
 static int write_commit(const struct store_env *env, MDB_dbi dbi, const struct store_commit *commit)
 {
     MDB_txn *txn;
@@ -66,9 +67,9 @@ static struct store_need need_of_commit(const struct store_writer *w,
     return need;
 }
 
-/* Entries wait until there is space for them, however long it takes. For the loop thread the
- * commit is in flight meanwhile, as with a disk that hangs. A term and a vote need no new space,
- * because they replace earlier ones. false: the thread was told to stop. */
+/* Waits without a time limit until there is disk space for the commit's entries. Returns false if
+ * the thread is stopped first. To the loop thread, this is like a hung disk. A term and a vote need
+ * no new space, because they replace earlier ones. */
 static bool wait_for_space(struct store_writer *w, const struct store_commit *commit,
                            const struct store_need *need)
 {

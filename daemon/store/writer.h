@@ -16,7 +16,8 @@ struct store_commit {               /* parts that are all zeros are not written 
     struct store_batch tail, batch; /* in this order */
     struct store_position position;
     struct store_identity identity;
-    struct store_presence *presence; /* whose names the log thread checks after the commit */
+    /* if set, the log thread checks the files' names after the commit */
+    struct store_presence *presence;
 };
 
 struct store_writer {
@@ -31,28 +32,32 @@ struct store_writer {
 };
 
 int store_writer_init(struct store_writer *w, const struct store_env *env,
-                      MDB_dbi dbi); /* 0, -errno */
+                      MDB_dbi dbi); /* returns 0 or -errno */
 
-/* These two work in this thread, before the log thread runs. */
+/* These write a commit, and fill the space reservation, on the calling thread. Use them only before
+ * the log thread runs. */
 int store_writer_now(struct store_writer *w,
-                     const struct store_commit *commit); /* 0, or the code */
+                     const struct store_commit *commit); /* returns 0 or a negative code */
 bool store_writer_reserve_now(struct store_writer *w);   /* false: the reserve is low */
 
-/* rc. Within a transaction of the caller. */
+/* Writes the parts of `commit` within the caller's transaction. Returns LMDB's code. */
 int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
                      const struct store_commit *commit);
-/* Writes in this thread, for commands on a directory that no raftd uses. 0, or a code after one
- * log line. */
+/* Writes a commit on the calling thread, for commands on a directory that no raftd uses. Returns 0,
+ * or a negative code after logging the error. */
 int store_writer_offline(const struct store_env *env, MDB_dbi dbi,
                          const struct store_commit *commit);
 
-/* The worker's result is 0, or says why nothing was written: -RD_EMAP_FULL, or -RD_EDISK_FULL if it
- * was told to finish while it waited for space. Any other failure ends the process. */
+/* Hands a commit to the log thread. The worker's result is 0, or says why nothing was written:
+ * -RD_EMAP_FULL, or -RD_EDISK_FULL if it was stopped while it waited for space. Any other failure
+ * ends the process. */
 void store_writer_submit(struct store_writer *w, const struct store_commit *commit);
 
+/* Adds the disk space for the batch's entries to `need`. */
 void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
-                       struct store_need *need); /* adds its entries */
-/* store_reserve_room(), as of the last result or later. */
+                       struct store_need *need);
+/* Returns the reserved bytes available for new entries (store_reserve_room()), as of the last
+ * result or later. */
 uint64_t store_writer_room(const struct store_writer *w);
 
 #endif
