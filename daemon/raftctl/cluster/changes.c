@@ -50,7 +50,8 @@ static void fill_options(const struct invocation *inv, struct admin_request *req
     req->grace_ms = command_grace(inv);
 }
 
-/* An id without its address, or an IPv6 address with the usual port and without brackets. */
+/* Returns true if `host` is probably a typing mistake: a member id without its address, or an IPv6
+ * address with the default port but without brackets. */
 static bool is_likely_a_mistake(const char *host)
 {
     const char *last = strrchr(host, ':');
@@ -76,7 +77,8 @@ int changes_take_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl
     return changes_take_address(out, out, e);
 }
 
-/* From this argument on: [ID] HOST[:PORT]. */
+/* Parses the arguments "[ID] HOST[:PORT]" of a new member into the request, starting at index `at`.
+ * `what` is the name of the ID argument in error messages. */
 static int fill_newcomer(const struct invocation *inv, uint32_t at, const char *what,
                          struct admin_request *req, struct ctl_error *e)
 {
@@ -139,8 +141,9 @@ int changes_add(struct ctl *ctl, const struct invocation *inv, struct buf *answe
     return code;
 }
 
-/* Finds the member at the new address, for a repeat of set-address that names it by its old one.
- * If there is none, the error stays. */
+/* Sets the request's `member_id` to the member that already has the new address. This lets a
+ * repeated set-address succeed although it names the member by its old address. Returns
+ * -RD_ENOT_FOUND if there is no such member. */
 static int find_moved(struct ctl *ctl, const struct command *command, struct admin_request *req)
 {
     if (!strpbrk(req->text, ".:") || !req->address[0] || strlen(req->address) >= sizeof req->text) {
@@ -176,7 +179,8 @@ int fill_member(const struct invocation *inv, struct admin_request *req, struct 
     return fill_id_or_name("MEMBER", inv->args[0], &req->member_id, req, e);
 }
 
-/* A single word may also be the id or the name of a member, which the caller looks up. */
+/* Parses the arguments of replace-server that name the new member. A single word may also be the id
+ * or the name of an existing learner; the caller resolves a name. */
 static int fill_successor(const struct invocation *inv, struct admin_request *req,
                           struct ctl_error *e)
 {
@@ -326,7 +330,8 @@ void advise_of_warnings(struct ctl *ctl, const struct invocation *inv, const jso
 /* A member that was just added or moved needs a moment for its first answer. */
 enum { SILENT_RETRIES = 5, SILENT_PAUSE_MS = 100, SILENT_ASK_MS = 500 };
 
-/* False also if raftd does not say. */
+/* Returns true if raftd reports that member `id` does not answer. Returns false if raftd cannot be
+ * asked or does not know. */
 static bool is_silent(struct ctl *ctl, uint64_t id)
 {
     struct ctl_error ignored = {0};

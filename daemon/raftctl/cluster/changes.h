@@ -7,26 +7,29 @@
 #include "client/command.h"
 
 fill_fn fill_add_server, fill_replace_server, fill_set_address;
-fill_fn fill_member;    /* argument MEMBER: promote, demote, remove-server, transfer */
-fill_fn fill_step_down; /* only options */
+fill_fn fill_member;    /* for commands with the argument MEMBER, such as promote and transfer */
+fill_fn fill_step_down; /* copies only the options into the request */
 
 render_fn render_bootstrap;
-render_fn render_member; /* add-server, promote, demote: the role that the node has now */
+render_fn render_member; /* prints the member's new role after add-server, promote or demote */
 render_fn render_address, render_removed, render_replaced, render_hand_over;
 
-/* add-server, set-address: the change also succeeds for a member that is down. Say so. */
+/* Prints a note if the member of add-server or set-address does not answer, because these changes
+ * also succeed for a member that is down. */
 void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
-/* Can other members connect to this address? 0 and a copy in `out`, which may be `text`; or
- * -RD_EUSAGE and the reason. */
+/* Checks that `text` is a HOST:PORT that other members can connect to, and copies it to `out`,
+ * which may be `text` itself. Returns 0, or -RD_EUSAGE with the reason in `e`. */
 int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
 
-/* The same as changes_take_address(), but the port is optional. */
+/* Checks and copies an address like changes_take_address(), but adds the default port if `text` has
+ * none. */
 int changes_take_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
-/* If the request has no `member_id`, it gets that of the node at its address. */
+/* If the request has no `member_id`, asks raftd for the id of the node at the request's address,
+ * and stores it there. Returns 0 or a negative code. */
 int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_error *e);
 call_fn changes_add;
-call_fn changes_ask; /* a change of the member that the first argument means */
+call_fn changes_ask; /* resolves the argument MEMBER to an id, and sends the change */
 /* Prints the `warnings` of raftd's answer. */
 void advise_of_warnings(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 

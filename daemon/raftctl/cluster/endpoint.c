@@ -43,14 +43,15 @@ bool endpoint_is_loopback(const struct host_port *a)
 
 /* ---- Names ---- */
 
-/* 0, or an error of getaddrinfo(). */
+/* Resolves the host into `*list`, which the caller frees. Returns 0, or an error of
+ * getaddrinfo(). */
 static int look_up(const struct host_port *a, struct addrinfo **list)
 {
     *list = NULL;
     return getaddrinfo(a->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, list);
 }
 
-/* NULL: the name is unknown. */
+/* Returns the addresses of the host, which the caller frees, or NULL if the lookup fails. */
 static struct addrinfo *resolve(const struct host_port *a)
 {
     struct addrinfo *list;
@@ -105,7 +106,8 @@ enum endpoint_match endpoint_resolves_to(const char *word, const char *address)
 
 /* ---- This host ---- */
 
-/* The interface has 127.0.0.1, but the host has all of 127/8. Debian gives its name 127.0.1.1. */
+/* Returns true if `address` belongs to the interface address `own`. All of 127/8 counts as local,
+ * although the interface has only 127.0.0.1, because Debian maps the host's name to 127.0.1.1. */
 static bool is_address_of(const struct sockaddr *address, const struct sockaddr *own)
 {
     struct sockaddr_in a4, own4;
@@ -163,7 +165,9 @@ static bool is_only_ipv6(const struct host_port *a)
     return is_only;
 }
 
-/* This host may resolve its own name otherwise than the others do, as to 127.0.1.1. */
+/* Returns true if other hosts may reach `a` over IPv6. A name counts whenever this host supports
+ * IPv6, because this host may resolve its own name differently from the others, for example to
+ * 127.0.1.1. */
 static bool may_be_ipv6(const struct host_port *a)
 {
     struct in_addr number;

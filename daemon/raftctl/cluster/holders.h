@@ -9,7 +9,8 @@ fill_fn fill_holder, fill_forget;
 render_fn render_holder, render_forget;
 run_fn holders_watch;
 
-/* The error of a command that has waited for this holder, which is `failing`. Returns its code. */
+/* Fills `e` with the error for a command that has waited for a holder whose check fails, and that
+ * keeps the lock only because no other host is better. Returns the error code. */
 int holder_fail_as_last_resort(const json_t *holder, struct ctl_error *e);
 
 /* Prints a note if a write without --force has removed the holder of a lock. Only raftd 0.9.0 allows

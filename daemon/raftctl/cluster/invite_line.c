@@ -10,7 +10,8 @@
 #include "core/node/types.h"
 #include "raftctl/cluster/endpoint.h"
 
-/* The first label of the host's name. For an address without a usable name it is "NAME". */
+/* Writes the first label of the host's DNS name to `name`, or the placeholder "NAME" if the address
+ * has no usable name. */
 static void find_name(const struct host_port *a, char name[UNITS_HOST_SIZE])
 {
     struct addrinfo *list = NULL;
@@ -23,7 +24,8 @@ static void find_name(const struct host_port *a, char name[UNITS_HOST_SIZE])
         freeaddrinfo(list);
     }
     name[strcspn(name, ".")] = 0;
-    /* The line is pasted into a shell, and a name server can answer anything. */
+    /* Accept only harmless names, because the user pastes the command into a shell, and a name
+     * server can return anything. */
     if (!is_known || strspn(name, "abcdefghijklmnopqrstuvwxyz") == 0 ||
         name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-")]) {
         (void)snprintf(name, UNITS_HOST_SIZE, "NAME");

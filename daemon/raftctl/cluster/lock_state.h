@@ -6,18 +6,23 @@
 #include "client/command.h"
 #include "client/state_text.h"
 
-fill_fn fill_lock_state; /* does nothing without --lock */
+fill_fn fill_lock_state; /* turns the request into `lock-state` if --lock is given */
 
-/* Checks the name of --lock, if it is given. 0, or a negative code and the error. */
+/* Validates the lock name of --lock, if that option is given. Returns 0, or a negative code with
+ * `e` filled in. */
 int lock_state_check(const struct invocation *inv, struct ctl_error *e);
-/* Opens the stream of the lock on ctl->client, or that of the leader if `lock` is NULL. If
- * `is_sidecar` is false, raftd serves it even at its limit for sidecars. */
+/* Subscribes on ctl->client to the state changes of `lock`, or of the leader if `lock` is NULL.
+ * `*id` gets the request's id. If `is_sidecar` is false, raftd serves the stream even when it has
+ * reached its limit of sidecars. */
 int lock_state_watch(struct ctl *ctl, const char *lock, bool is_sidecar, uint64_t *id,
                      struct ctl_error *e);
 
-bool lock_state_is_held(const json_t *answer); /* by a holder that is not stopping or evicted */
-void lock_state_put(const json_t *answer, struct buf *out); /* as words, without a line end */
-/* 0 if the lock has a holder; otherwise a negative code and the error. */
+/* true if the lock has a holder that is not stopping or evicted */
+bool lock_state_is_held(const json_t *answer);
+/* appends the state as text, without a newline */
+void lock_state_put(const json_t *answer, struct buf *out);
+/* Returns 0 if the answer shows a holder of the lock, and otherwise a negative code with `e` filled
+ * in. */
 int lock_state_judge(const json_t *answer, struct ctl_error *e);
 
 #endif

@@ -19,7 +19,7 @@ struct search {
     struct cluster_view view;
     const struct member_view *found[CLUSTER_VIEW_MEMBERS_MAX];
     uint32_t count;
-    const struct member_view *unknown; /* it may be the one, but that cannot be checked */
+    const struct member_view *unknown; /* a member that may match, but cannot be checked */
 };
 
 /* ---- Comparing ---- */
@@ -39,15 +39,17 @@ static enum endpoint_match by_address(const char *word, const struct member_view
     return m->address && units_is_spelling_of(word, m->address) ? ENDPOINT_SAME : ENDPOINT_OTHER;
 }
 
-/* A plain word is not resolved. It is the name of a member, which may have gone, and its name in
- * DNS may belong to the newcomer by now. */
+/* Compares `word` with the member's address by resolving both in DNS. A word without '.' or ':' is
+ * not resolved: it is the name of a member, which may have been removed, and its DNS name may now
+ * belong to the replacement. */
 static enum endpoint_match by_resolver(const char *word, const struct member_view *m)
 {
     return m->address && strpbrk(word, ".:") ? endpoint_resolves_to(word, m->address)
                                              : ENDPOINT_OTHER;
 }
 
-/* Is one of the two the other one, or that with a domain? Case does not matter. */
+/* Returns true if the two host names are equal, or differ only in that one has a domain. Case is
+ * ignored. */
 static bool is_same_host(const char *a, const char *b)
 {
     const size_t size = min_u64(strlen(a), strlen(b));
@@ -57,8 +59,8 @@ static bool is_same_host(const char *a, const char *b)
            (!*rest || (*rest == '.' && !isdigit((unsigned char)rest[1])));
 }
 
-/* Could the word be a slip for this member? It may have blanks, an id before it, or another form of
- * the host. Another port means another member. */
+/* Returns true if `word` could be a mistyped reference to this member: with blanks, with an id
+ * before it, or with another form of the host. A different port means a different member. */
 static bool resembles(const char *word, const struct member_view *m)
 {
     static const char mapped[] = "::ffff:";
@@ -80,7 +82,8 @@ static bool resembles(const char *word, const struct member_view *m)
     return is_same_host(host, own.host) || is_same_host(host, m->name ? m->name : "");
 }
 
-/* Adds the members that match, unless there are some already. */
+/* Adds the members that `matches` accepts to `s->found`, unless an earlier comparison has already
+ * found some. */
 static void collect(struct search *s, matcher *matches)
 {
     const uint32_t count = s->count ? 0 : s->view.count;
@@ -96,7 +99,7 @@ static void collect(struct search *s, matcher *matches)
     }
 }
 
-/* Leaves out the member at the new address of the request, if another one fits. The new host of a
+/* If several members match, drops the one that has the request's new `address`. The new host of a
  * replacement often has the name of the old one. */
 static void pass_newcomer(struct search *s, const char *address)
 {
@@ -115,7 +118,9 @@ static json_t *ask(const struct search *s, struct admin_request req, struct ctl_
     return command_ask_json(s->ctl, s->command, &req, e);
 }
 
-/* `status` has the leader's claim, for whose end a hand-over would wait. So it comes second. */
+/* Fetches the member list with `req`, and collects the members that match by name or address.
+ * Callers try `members` before `status`, because `status` includes the leader's claim, which would
+ * delay a handover. */
 static int look(struct search *s, struct admin_request req, struct ctl_error *e)
 {
     cluster_view_take(&s->view, ask(s, req, e));
@@ -133,8 +138,9 @@ static bool means_self(const struct search *s)
            units_is_spelling_of(s->req->text, answer_or_dash(node, "address"));
 }
 
-/* Looks again after a linearizable read, because this node may not know of a new member yet. A
- * removed node can only say that it is gone itself. */
+/* Repeats the search after a linearizable read, because this node may not know of a new member yet,
+ * and also compares through DNS. A removed node can only confirm that it is itself no longer a
+ * member. */
 static int look_closely(struct search *s, struct ctl_error *e)
 {
     struct ctl_error unread = {0};

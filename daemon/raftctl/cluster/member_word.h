@@ -5,9 +5,10 @@
 
 #include "client/command.h"
 
-/* If `*id`, a field of the request, is 0, it gets the member that the request's `text` means.
- * -RD_ENOT_FOUND says that the cluster has no such member now. If that is not certain, or if
- * several fit, the code is another one. */
+/* Resolves the member name or address in `req->text` to an id, and stores it in `*id`, which is a
+ * field of the request. Does nothing if `*id` is already set. Returns 0, -RD_ENOT_FOUND if the
+ * cluster certainly has no such member, or another code if that is uncertain or several members
+ * match. */
 int member_word_resolve(struct ctl *ctl, const struct command *command, struct admin_request *req,
                         uint32_t *id, struct ctl_error *e);
 

@@ -18,8 +18,8 @@
 
 enum {
     LOOK_MS_MAX = 50,
-    RETURN_MS = 3000, /* by then, the standbys have learnt that the pause has ended */
-    HOLDERS_MAX = 4,  /* that `resume` waits for, one after the other */
+    RETURN_MS = 3000, /* time for the standbys to learn that the pause has ended */
+    HOLDERS_MAX = 4,  /* `resume` waits for at most this many successive holders */
 };
 
 struct wait {
@@ -65,13 +65,16 @@ static const char *what_is_awaited(const json_t *lock, struct buf *out)
     return buf_str(out);
 }
 
-/* The holder has had its turn, and may never be ready. */
+/* Returns true if the lock is not paused and its holder's check fails. That holder has used up its
+ * time to start, and may never become ready. */
 static bool is_failing(const json_t *lock)
 {
     return answer_says(lock, "failing") && !is_paused(lock);
 }
 
-/* A standby that has just lost its place has no note yet, so the lock may only seem unwanted. */
+/* Returns true if the lock has settled, so that the wait can end. A free lock, or one with hosts
+ * outside its queue, gets RETURN_MS first: a standby that has just lost its place has no status
+ * record yet, so the lock may only seem unwanted. */
 static bool is_done(const struct wait *w)
 {
     return answer_says(w->lock, "settled") &&
@@ -111,8 +114,10 @@ static int give_up(const struct wait *w, struct ctl_error *e)
     return e->code;
 }
 
-/* The holder may be dead, and a new leader may give its lease the full TTL again. Without
- * --timeout, a service may take as long as it needs to stop or to start. */
+/* Polls the lock until it has settled. Returns 0, or a negative code if the holder fails or the
+ * time runs out. Without --timeout, the limit includes two TTLs, because the holder may be dead and
+ * a new leader may restart its lease, and a service may take as long as it needs to stop or to
+ * start. */
 static int await_settled(struct wait *w, struct ctl_error *e)
 {
     const bool is_patient = !w->inv->set[OPT_TIMEOUT];
@@ -146,7 +151,8 @@ static int await_settled(struct wait *w, struct ctl_error *e)
     return 0;
 }
 
-/* After this request, `look` changes nothing. */
+/* Sends the pause or resume request, and keeps the answer in `w->lock`. Then makes the request
+ * conditional on the answer's revision, so that look() can repeat it without changing anything. */
 static int change(struct wait *w, bool force, struct ctl_error *e)
 {
     w->request.force = force;
@@ -175,7 +181,8 @@ static int change_and_await(struct wait *w, bool force, struct ctl_error *e)
     return code;
 }
 
-/* Until a holder on the member of the pause has confirmed the pause, or has had its time. */
+/* Waits until a holder on the member where the lock is paused has confirmed the pause, or until the
+ * time for that has run out. */
 static int await_first(struct wait *w, struct ctl_error *e)
 {
     const uint64_t limit_ms = max_u64(command_timeout(w->ctl, w->inv), RETURN_MS);
@@ -194,9 +201,10 @@ static int await_first(struct wait *w, struct ctl_error *e)
     return 0;
 }
 
-/* Fails if the holder of the pause has lost the lock to another host. If the member of the pause
- * had no holder, the move is what resume is for. A lock that follows the leader is left out,
- * because it also moves when nothing has failed. `before` is the last answer during the pause. */
+/* Checks after `resume` whether the lock has moved to another host. Returns an error if the holder
+ * of the pause has lost the lock, and only warns if the paused member had no holder. A lock that
+ * follows the leader is skipped, because it also moves when nothing has failed. `before` is the
+ * last answer during the pause. */
 static int check_move(const struct wait *w, const json_t *before, struct ctl_error *e)
 {
     const json_t *pause = json_object_get(before, "paused"), *last = json_object_get(pause, "last");

@@ -37,7 +37,8 @@ void render_log_level(const struct result *r, struct buf *out)
     ctl_note(r->ctl, "this node logs at %s until it restarts", log_level_name(level));
 }
 
-/* One line of names; nothing if there are none. */
+/* Appends a line with `title` and the comma-separated names in `keys`, or nothing if `keys` is
+ * empty. */
 static void put_keys(struct buf *out, const char *title, const json_t *keys)
 {
     for (size_t i = 0; i < json_array_size(keys); i++) {
@@ -81,7 +82,9 @@ static void find_access_key(void *pending_keys, const struct config_option_info 
     }
 }
 
-/* `systemctl reload` shows only the exit status, so a port would stay open unnoticed. */
+/* Returns the exit status of `reload`: 1 if a changed setting that restricts access needs a
+ * restart. `systemctl reload` shows only the exit status, so a port would otherwise stay open
+ * unnoticed. */
 int judge_reload(const json_t *answer, struct ctl_error *e)
 {
     struct pending_keys pending = {json_object_get(answer, "needs_restart"), false};
@@ -102,7 +105,8 @@ static bool awaits_hello(const json_t *status, uint64_t id)
     return status && !is_heard;
 }
 
-/* A follower dials the new member only after the change, so it gets a moment for that. */
+/* Prints raftd's warnings about settings that differ between the members. It first waits briefly
+ * for the new member's hello, because a follower connects to that member only after the change. */
 void advise_of_differences(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
     const uint64_t id = answer_number(answer, "added", answer_number(answer, "id", 0));

@@ -6,14 +6,15 @@
 #include "client/cluster_view.h"
 #include "client/command.h"
 
-struct voter_change { /* 0: no such member */
-    uint32_t leaves;  /* the view still lists it */
-    uint32_t joins;   /* it may vote already. If the view lacks it, it has no site */
+struct voter_change { /* member ids; 0 if there is no such member */
+    uint32_t leaves;  /* the voter that is removed; the view still lists it */
+    uint32_t joins; /* the new voter, which may vote already; it has no site if the view lacks it */
 };
 
-/* Appends the warning, or nothing if the change brings no such site about. */
+/* Appends a warning if the change makes the quorum depend on a single site on which it did not
+ * depend before. */
 void site_warning_put(const struct cluster_view *v, struct voter_change change, struct buf *out);
-/* Prints it after `add-server` or `promote`. */
+/* Prints a warning after `add-server` or `promote` if the quorum now depends on a single site. */
 void advise_of_sites(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 #endif

@@ -10,7 +10,7 @@ render_fn render_status, render_members, render_leader, render_is_leader;
 int judge_leader(const json_t *answer, struct ctl_error *e);
 int judge_is_leader(const json_t *answer, struct ctl_error *e);
 
-/* One line of `watch`, with its newline. */
+/* Appends one line of the output of `watch`, with its newline. */
 void render_watch(const json_t *answer, struct buf *out);
 
 /* ---- The parts of `status` that `top` shows, too. Each appends whole lines. ---- */
@@ -22,13 +22,16 @@ void status_put_leader(const json_t *status, uint64_t lease_ms /* 0: unknown */,
 void status_put_applications(const json_t *status, size_t most, struct buf *out);
 void status_put_disk(const json_t *disk, struct buf *out);
 
-/* A new array with these members by name, web2 before web10. Those without one follow, by id. */
+/* Returns a new JSON array with the members sorted by name, web2 before web10. Members without a
+ * name follow, sorted by id. */
 json_t *status_sort_members(const json_t *members);
 
-/* Why members are not connected. These sentences are too long for the table. */
+/* Appends a line for each member that is not connected or has not joined, with the reason. These
+ * sentences are too long for the table. */
 void status_put_troubles(const json_t *members, struct buf *out);
 
-/* Fill an empty table with these members. The caller decides which columns it may lose. */
+/* The columns of the table that status_members() fills. The caller passes an empty table, and
+ * chooses which columns a narrow terminal may drop. */
 enum {
     MEMBER_NAME = 1,
     MEMBER_ID,

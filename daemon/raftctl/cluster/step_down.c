@@ -1,4 +1,5 @@
-/* `step-down`, `transfer` and `evict`: the commands that end the time of a leader or a holder. */
+/* step_down.c - `step-down`, `transfer` and `evict`, which make a leader or a lock's holder give up
+ * its role. */
 #include "raftctl/cluster/commands.h"
 
 #include <inttypes.h>
@@ -18,9 +19,10 @@
 #include "raftctl/cluster/member_word.h"
 #include "raftctl/cluster/step_down.h"
 
-enum { LOOK_MS_MAX = 50 }; /* between two looks at the holder; the first ones come sooner */
+/* the longest interval between two polls of the holder; the first ones are shorter */
+enum { LOOK_MS_MAX = 50 };
 
-/* ---- Holders, as raftd reports them. NULL: there is none ---- */
+/* ---- Holders, as raftd reports them. NULL means that the lock is free ---- */
 
 static bool is_same(const json_t *a, const json_t *b)
 {
@@ -37,7 +39,8 @@ static void put_holder(const json_t *holder, struct buf *out)
                answer_number(holder, "fence", 0));
 }
 
-/* By its member, which is how a move names it. */
+/* Appends the name of the holder's member, or the holder's value and fencing token if the member is
+ * unknown. Returns the text of `out`. */
 static const char *place_of(const json_t *holder, struct buf *out)
 {
     if (!holder_put_member(holder, out)) {
@@ -52,10 +55,11 @@ struct wait {
     struct ctl *ctl;
     struct blob *name;
     const json_t *previous;
-    const json_t *chosen; /* NULL: any will do, and it need not run */
-    json_t *now;          /* owned */
+    /* the intended next holder; NULL if any will do, even before its program runs */
+    const json_t *chosen;
+    json_t *now; /* the current holder, from the last poll; owned */
     uint64_t began, limit_ms;
-    bool is_patient; /* the limit counts from raftd's last answer */
+    bool is_patient; /* each answer of raftd restarts the time limit */
 };
 
 static bool has_left(const struct wait *w)
@@ -63,7 +67,8 @@ static bool has_left(const struct wait *w)
     return !is_same(w->now, w->previous) || is_same(w->previous, w->chosen);
 }
 
-/* A failing holder has had its turn, and may never be ready. */
+/* Returns true if the chosen candidate holds the lock and is still starting. A holder whose check
+ * fails does not count, because it has used up its time and may never become ready. */
 static bool is_starting(const struct wait *w)
 {
     return is_same(w->now, w->chosen) && json_object_get(w->now, "starting") &&
@@ -100,7 +105,8 @@ static const char *what_is_awaited(const struct wait *w, struct buf *out)
     return buf_str(out);
 }
 
-/* Says each new phase that takes time. */
+/* Prints what the command is waiting for, if that differs from the last note, which is kept in
+ * `told`. */
 static void note_wait(const struct wait *w, struct buf *told)
 {
     struct buf text = BUF_INIT;
@@ -154,8 +160,9 @@ static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
     }
 }
 
-/* Sets `now`. A new leader may give the lease its full TTL again, so the wait allows for two. A
- * holder that was asked renews its lease while it stops, so only its own --grace limits that
+/* Waits until the lock has left the previous holder, and leaves the new holder in `w->now`. Without
+ * --timeout, the limit includes two TTLs, because a new leader may restart the lease. A holder that
+ * was asked to step down renews its lease while it stops, so only its own --grace limits that
  * wait. */
 static int await_next(struct wait *w, const struct invocation *inv, struct ctl_error *e)
 {
@@ -238,7 +245,9 @@ bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct b
     return was_killed;
 }
 
-/* Its program may have failed at once, or another move has chosen another one. */
+/* Fills `e` with the error that the chosen candidate does not hold the lock after the move, and
+ * returns the code. Its program may have failed at once, or another move may have chosen a
+ * different candidate. */
 static int missed_chosen(const struct wait *w, struct ctl_error *e)
 {
     struct buf chosen = BUF_INIT, now = BUF_INIT;
@@ -301,7 +310,8 @@ static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin
     return code;
 }
 
-/* Why the conditions of the command keep the leadership where it is; NULL: they do not. */
+/* Returns the reason why --if-leader or --unless-exec prevents the handover, or NULL if the
+ * handover may proceed. */
 static const char *reason_to_stay(const struct invocation *inv, const json_t *status)
 {
     const uint64_t self = answer_number(json_object_get(status, "node"), "id", 0);

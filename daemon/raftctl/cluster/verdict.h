@@ -1,4 +1,4 @@
-/* verdict.h - is the cluster healthy: a line of `status`, and the command `health`. Threads:
+/* verdict.h - the cluster's health, as a line of `status` and as the command `health`. Threads:
  * one. */
 #ifndef RAFTD_RAFTCTL_CLUSTER_VERDICT_H
 #define RAFTD_RAFTCTL_CLUSTER_VERDICT_H
@@ -6,27 +6,32 @@
 #include "client/command.h"
 #include "core/health/health.h"
 
-/* Returns the health that raftd reports in an answer to `status`, and appends its sentence to
- * `line`. A word that this raftctl does not know counts as degraded. */
+/* Returns the health that raftd reports in an answer to `status`, and appends its summary to
+ * `line`. A health status that this raftctl does not know counts as degraded. */
 struct health verdict_of(const json_t *status, struct buf *line);
 
-/* The same for a line above the list of problems, which does not repeat them. */
+/* Returns the health like verdict_of(), but appends the headline, a shorter summary that does not
+ * repeat the list of problems below it. */
 struct health verdict_headline(const json_t *status, struct buf *line);
 
 enum tone { TONE_GOOD, TONE_DOUBTFUL, TONE_BAD };
-/* A critical problem makes it bad, also if the word is only "degraded". */
+/* Returns the tone, which selects the colour, for the health line. A critical problem gives
+ * TONE_BAD, even if the health status is only "degraded". */
 enum tone verdict_tone(const json_t *status, const struct health *h);
-/* Append a text, in the colour of its tone if the terminal has colours. */
+/* Appends a text, in the colour of `tone` if the terminal has colours. */
 void verdict_put(enum tone tone, const char *text, struct buf *out);
 
 run_fn health_run;
-extern const char health_details[]; /* for its help */
+extern const char health_details[]; /* the long help text of `health` */
 
-/* Does the raftd of this status still wait for its first dials, a leader or the leader's report? */
+/* Returns true if the status comes from a raftd that has just started, and still waits for its
+ * first connections, a leader or the leader's report. */
 bool verdict_is_early(const json_t *status);
-/* Gives such a raftd up to 2 s. False: it does not answer. */
+/* Waits up to 2 s for a raftd that has just started to learn the cluster's state. Returns false if
+ * raftd does not answer. */
 bool verdict_await_start(struct ctl *ctl, uint32_t timeout_ms);
-/* For status, members and leader: asks again after that wait, if the first answer lacks something. */
+/* Sends the request of `status`, `members` or `leader`. If the answer is incomplete because raftd
+ * has just started, waits with verdict_await_start() and asks again. */
 call_fn verdict_ask_started;
 
 #endif

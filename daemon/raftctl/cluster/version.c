@@ -4,7 +4,7 @@
 #include "client/call.h"
 #include "client/output.h"
 
-enum { PATIENCE_MS = 1000 }; /* without --timeout */
+enum { PATIENCE_MS = 1000 }; /* the wait for raftd if --timeout is not given */
 
 int version_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {

@@ -119,24 +119,24 @@ struct wait {
     struct ctl *ctl;
     const struct command *command;
     enum wait_for what;
-    const char *lock;           /* NULL: it waits for raftd itself */
+    const char *lock;           /* NULL if the condition is about raftd's leader or this node */
     uint64_t started, deadline; /* ms */
     uint64_t watch_id, status_id;
-    bool needs_status; /* the watched answers do not tell enough */
+    bool needs_status; /* the watch stream is not enough, so `status` is polled too */
     bool status_open;
     uint64_t status_due; /* ms */
     uint64_t target;     /* the index that this node has to apply; 0: not known yet */
     char last[1024];     /* the last state of this node, as text */
-    uint32_t leader;     /* in that state; 0: none */
+    uint32_t leader;     /* the leader in that state; 0 if none */
     struct progress progress;
     struct buf words; /* progress to print on stderr */
     bool met;
     bool refused;             /* permission was refused once */
-    struct ctl_error absence; /* raftd has not answered since this error; code 0: it has */
+    struct ctl_error absence; /* why raftd is unreachable; code 0 if it has answered since */
 };
 
-/* Show on a terminal what the command waits for. The line is overwritten, so it has to be shorter
- * than a terminal is wide. */
+/* Shows on a terminal what the command waits for. `answers` is false if raftd is unreachable. The
+ * line is overwritten, so it has to be shorter than the terminal's width. */
 static void show(struct wait *w, bool answers)
 {
     char words[80] = "waiting for raftd, which does not answer (systemctl status raftd) ...";
@@ -179,7 +179,9 @@ static void take_status(struct wait *w, const json_t *status)
     }
 }
 
-/* Only a removal is final: an empty node can be added, and a learner can be promoted. */
+/* Returns an error if this node has been removed, so that the condition can never be met, and
+ * otherwise 0. No other state is final: an empty node can be added, and a learner can be
+ * promoted. */
 static int check_goal(const struct wait *w, const json_t *answer, struct ctl_error *e)
 {
     return answer_is(answer, "state", "removed")
@@ -202,7 +204,8 @@ static int take_reply(struct wait *w, const struct admin_reply *reply, struct ct
         take_status(w, answer);
     } else if (w->what != WAIT_CAUGHT_UP) {
         w->met = wait_is_met(w->what, answer);
-        w->needs_status = answer_is(answer, "state", "out_of_touch"); /* it may be removed */
+        /* the node may have been removed */
+        w->needs_status = answer_is(answer, "state", "out_of_touch");
         remember(w, answer);
     }
     const int code = w->met ? 0 : check_goal(w, answer, e);
@@ -214,13 +217,15 @@ static int take_reply(struct wait *w, const struct admin_reply *reply, struct ct
     return code;
 }
 
-/* raftd never refuses these requests. So an error means that it refused the connection. */
+/* Maps the result of sending a request: any error but a timeout becomes -RD_EDAEMON. raftd never
+ * refuses these requests, so an error means that it refused the connection. */
 static int sent(int code)
 {
     return code == 0 || code == -RD_ETIMEOUT ? code : -RD_EDAEMON;
 }
 
-/* Take one reply, or ask for the status. */
+/* Does one step of the wait: sends a `status` request if one is due, and otherwise handles one
+ * reply. */
 static int wait_step(struct wait *w, struct ctl_error *e)
 {
     bool asks = w->needs_status && !w->status_open;
@@ -260,7 +265,8 @@ static int connect_again(struct wait *w, struct ctl_error *e)
     return code ? code : sent(lock_state_watch(w->ctl, w->lock, false, &w->watch_id, e));
 }
 
-/* raftd does not run: try again until the timeout. */
+/* Closes the connection to an unreachable raftd, and sleeps before the next attempt. Returns 0, or
+ * -RD_ETIMEOUT after the deadline. */
 static int wait_for_raftd(struct wait *w, struct ctl_error *e)
 {
     uint64_t now = mono_now_ms();
@@ -278,7 +284,8 @@ static int wait_for_raftd(struct wait *w, struct ctl_error *e)
     return 0;
 }
 
-/* The timeout has passed: report the last state. `e` has the last error. */
+/* Fills `e` with the timeout error, including the last known state, and returns its code. On entry,
+ * `e` has the last error. */
 static int give_up(struct wait *w, struct ctl_error *e)
 {
     const char *why = w->absence.code ? w->absence.message : w->last;
