@@ -150,7 +150,7 @@ struct human_label answer_member(const json_t *status, uint64_t id)
             return answer_node(members, member);
         }
     }
-    /* a node that joins knows its leader before the members */
+    /* A joining node knows its leader before it knows the members. */
     return answer_number(leader, "id", 0) == id ? answer_node(members, leader)
                                                 : human_node_text(id, NULL);
 }

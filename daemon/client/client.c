@@ -69,8 +69,8 @@ static int connect_failed(struct ctl_error *e, const char *socket, int error)
     }
 }
 
-/* connect() on a Unix socket succeeds at once, or fails with EAGAIN while the backlog is full. No
- * event reports when there is space, so it is retried. */
+/* Connects the Unix socket, and retries until the deadline while the backlog is full (EAGAIN),
+ * because no event reports when there is space. Returns 0 or a positive errno. */
 static int connect_until(int fd, const struct sockaddr_un *address, uint64_t deadline)
 {
     for (;;) {
@@ -134,7 +134,7 @@ void client_close(struct client **client)
     }
 }
 
-/* ---- Talking ---- */
+/* ---- Sending and receiving ---- */
 
 static int connection_lost(struct client *c, struct ctl_error *e, int error)
 {
@@ -156,7 +156,8 @@ void client_mind_reader(struct client *c, int fd)
     c->reader_fd = fd;
 }
 
-/* 0: ready; -RD_ETIMEOUT; -EPIPE: the reader is gone. The caller fills in the error. */
+/* Waits until the socket is ready for `events`. Returns 0, -RD_ETIMEOUT, or -EPIPE if the reader of
+ * the output pipe is gone. The caller fills in the error. */
 static int wait_ready(struct client *c, short events, uint64_t deadline)
 {
     for (;;) {
@@ -250,15 +251,16 @@ int client_receive(struct client *c, uint64_t deadline, struct admin_reply *out,
     return 0;
 }
 
-/* raftd closed the connection before it had the whole request. If it has sent a reason, that
- * becomes the error. */
+/* Finds out why raftd closed the connection before it had the whole request. If raftd has sent a
+ * refusal, fills `e` from it and returns its code. Otherwise returns `lost`. */
 static int find_refusal(struct client *c, int lost, struct ctl_error *e)
 {
     struct ctl_error nothing_more = {0};
     struct admin_reply reply = {0};
     int code = 0;
 
-    while (!code && client_receive(c, 0, &reply, &nothing_more) == 0) { /* what has arrived */
+    /* only what has already arrived */
+    while (!code && client_receive(c, 0, &reply, &nothing_more) == 0) {
         const struct blob *m = reply.message;
         if (client_is_refusal(&reply)) {
             code = ctl_fail(e, reply.code, "%.*s", m ? (int)m->size : 0,

@@ -15,44 +15,49 @@
 
 struct client;
 
-/* Connect. 0; -RD_EDAEMON: no process listens, or the backlog was full until the deadline;
- * -RD_EPERMISSION; -RD_EUSAGE: the path is too long for a socket. */
+/* Connects to raftd's admin socket. Returns 0; -RD_EDAEMON if no process listens, or the backlog
+ * was full until the deadline; -RD_EPERMISSION; or -RD_EUSAGE if the path is too long for a
+ * socket. */
 int client_open(const char *socket, uint64_t deadline, struct client **out, struct ctl_error *e);
 void client_close(struct client **client); /* *client may be NULL, and is NULL afterwards */
 
-/* Send a request under a new id, which is 1 or more and is left in req->id. 0, or: -RD_EDAEMON:
- * part of the request was not sent, so it was not executed; -RD_ETIMEOUT: the same, and the
- * connection cannot be used any more; -RD_ETOO_LARGE, -RD_EINVALID: not sent (see
- * admin_request_encode()); else the code with which raftd refused the connection, with raftd's
- * message: not executed, and the connection is closed. */
+/* Sends a request under a new id, which is at least 1 and is stored in req->id. Returns 0, or one
+ * of these codes, all of which mean that the request was not executed:
+ * - -RD_EDAEMON: the request was not sent completely.
+ * - -RD_ETIMEOUT: the same, and the connection cannot be used any more.
+ * - -RD_ETOO_LARGE, -RD_EINVALID: admin_request_encode() has rejected the request.
+ * - Any other: raftd has refused and closed the connection; `e` has raftd's message. */
 int client_send(struct client *c, struct admin_request *req, uint64_t deadline,
                 struct ctl_error *e);
 
-/* Send a request that has a name and no arguments. *id: of its replies. Errors as client_send(). */
+/* Sends a request that has a command name and no arguments. `*id` gets the id that its replies will
+ * have. Returns the same codes as client_send(). */
 int client_send_name(struct client *c, const char *command, uint64_t timeout_ms, uint64_t deadline,
                      uint64_t *id, struct ctl_error *e);
 
-/* Receive the next reply, to any request (see its id). 0; -RD_ETIMEOUT: none came until the
- * deadline, and the caller may try again; -RD_EDAEMON: raftd closed the connection, or sent
- * something else than a reply. */
+/* Receives the next reply, whose id says which request it answers. Returns 0; -RD_ETIMEOUT if none
+ * came before the deadline, after which the caller may try again; or -RD_EDAEMON if raftd closed
+ * the connection or sent something other than a reply. */
 int client_receive(struct client *c, uint64_t deadline, struct admin_reply *out,
                    struct ctl_error *e);
 
-/* Is this reply about the connection instead of a request? raftd closes the connection after it. */
+/* Returns true if this reply refuses the whole connection instead of answering a request. raftd
+ * closes the connection after such a reply. */
 bool client_is_refusal(const struct admin_reply *reply);
 
-/* The JSON object of a reply, owned by the caller. NULL: it has none. */
+/* Returns the parsed JSON of a reply, which the caller owns, or NULL if the reply has none. */
 json_t *client_json(const struct admin_reply *reply);
 
-/* From now on client_receive() also ends, with -EPIPE, when the reader of the pipe `fd` has closed
- * it. Without this a stream that rarely sends something would notice only at its next line. */
+/* Makes client_receive() return -EPIPE as soon as the reader of the output pipe `fd` closes it.
+ * Otherwise a command that rarely prints would notice that only at its next line. */
 void client_mind_reader(struct client *c, int fd);
 
-/* A descriptor for poll(): when it is readable, client_receive() may have a reply. Replies may also
- * be buffered: call client_receive() until -RD_ETIMEOUT before poll(). -1: `c` is NULL. */
+/* Returns the connection's descriptor for poll(), or -1 if `c` is NULL. Replies may also be
+ * buffered, so call client_receive() until it returns -RD_ETIMEOUT before you poll. */
 int client_fd(const struct client *c);
 
-/* Connect without a client: a non-blocking, close-on-exec descriptor. Errors as client_open(). */
+/* Connects to the admin socket without creating a `struct client`. `*fd` gets a non-blocking,
+ * close-on-exec descriptor. Returns the same codes as client_open(). */
 int client_connect(const char *socket, uint64_t deadline, int *fd, struct ctl_error *e);
 
 #endif

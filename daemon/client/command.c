@@ -79,7 +79,8 @@ static const struct {
     {"lock", {"elect", "flock"}},
 };
 
-/* Two words count more than one. */
+/* Returns raftctl's name for a command that another tool calls `name` or "`name` `next`", or NULL.
+ * A match of both words takes precedence. */
 static const char *by_other_word(const char *name, const char *next)
 {
     const size_t size = strlen(name);
@@ -97,7 +98,8 @@ static const char *by_other_word(const char *name, const char *next)
     return found;
 }
 
-/* The command that begins with `name`, as replace-server with "replace". NULL: none, or several. */
+/* Returns the command whose name begins with `name`, such as replace-server for "replace". Returns
+ * NULL if none or several do. */
 static const char *by_beginning(const struct command *table, const char *name)
 {
     const char *found = NULL;
@@ -113,8 +115,9 @@ static const char *by_beginning(const struct command *table, const char *name)
     return found;
 }
 
-/* The number of wrong letters that is allowed. For a command that changes something it is small:
- * "remote" or "pub" may mean anything. */
+/* Returns the number of wrong letters up to which `c` is suggested for the unknown `name`. The
+ * limit is lower for a command that changes something, because "remote" or "pub" may mean
+ * anything. */
 static uint32_t slips_max(const struct command *c, const char *name)
 {
     enum { LONG = 6 };

@@ -25,7 +25,8 @@ struct command;
 struct ctl {
     const char *socket; /* borrowed */
     uint64_t timeout_ms;
-    uint64_t ends_at; /* of --wait-timeout, which also cuts requests and checks short; 0: none */
+    /* the deadline of --wait-timeout, which also limits requests and checks; 0 if none */
+    uint64_t ends_at;
     bool json;
     bool quiet;                     /* no notes on stderr, only results and errors */
     bool streams;                   /* stdout is for a backup, so JSON goes to stderr */
@@ -36,7 +37,7 @@ struct ctl {
     const struct command *commands; /* borrowed: the table of all commands */
 };
 
-/* The list ends with 0. */
+/* Returns the set of the signals in `numbers`, a list that ends with 0. */
 static inline sigset_t ctl_signals(const int *numbers)
 {
     sigset_t set;
@@ -47,7 +48,7 @@ static inline sigset_t ctl_signals(const int *numbers)
     return set;
 }
 
-/* The time `ms` from now, on mono_now_ms()'s clock. */
+/* Returns the time `ms` from now, on mono_now_ms()'s clock. */
 static inline uint64_t ctl_deadline(uint64_t ms)
 {
     return mono_now_ms() + ms;

@@ -6,9 +6,11 @@
 
 #include "base/buf.h"
 
-/* The name of its member, or "node N". False: it is not known, and nothing was appended. */
+/* Appends the name of the holder's member, or "node N". Returns false, and appends nothing, if the
+ * member is not known. */
 bool holder_put_member(const json_t *holder, struct buf *out);
-/* "paused on web1 for 12m. raftctl resume NAME ends that". With a `now_ms` of 0, it has no age. */
+/* Appends a description of a lock's pause, such as "paused on web1 for 12m. raftctl resume NAME
+ * ends that". If `now_ms` is 0, the duration is left out. */
 void holder_put_pause(const json_t *lock, struct cursor name, uint64_t now_ms, struct buf *out);
 
 #endif

@@ -3,8 +3,9 @@
 #ifndef RAFTD_CLIENT_INTERRUPTION_H
 #define RAFTD_CLIENT_INTERRUPTION_H
 
-/* A signal that is ignored stays so. The second one ends the process at once. */
+/* Starts or stops catching SIGHUP, SIGINT and SIGTERM. An ignored signal stays ignored. If a signal
+ * arrives a second time, it ends the process at once. */
 void interruption_catch(bool catches);
-int interruption_signal(void); /* 0: none was caught */
+int interruption_signal(void); /* the caught signal, or 0 */
 
 #endif

@@ -5,7 +5,8 @@
 #include "base/mem.h"
 #include "client/error.h"
 
-/* 0, -RD_EINVALID or -RD_ETOO_LARGE. */
+/* Checks the length of a lock's name, and stores a copy in `*out`, which the caller owns. Returns
+ * 0, -RD_EINVALID or -RD_ETOO_LARGE. */
 int lock_name_read(const char *text, struct blob **out, struct ctl_error *e);
 
 #endif

@@ -1,14 +1,16 @@
-/* lock_view.h - the list of all locks, decoded for the code that decides on it. Threads: one. */
+/* lock_view.h - the list of all locks, decoded into structs for code that makes decisions. Threads:
+ * one. */
 #ifndef RAFTD_CLIENT_LOCK_VIEW_H
 #define RAFTD_CLIENT_LOCK_VIEW_H
 
 #include "client/command.h"
 
-enum { LISTED_HOSTS_MAX = 8 }; /* raftd names no more in each list of a lock */
+enum { LISTED_HOSTS_MAX = 8 }; /* raftd names at most this many hosts in each list of a lock */
 
 enum listed_fault { LISTED_UNFIT, LISTED_DOUBTFUL, LISTED_UNAVAILABLE, LISTED_OUT, LISTED_DRAINED };
 
-struct listed_host { /* it is not ready for the lock. From LISTED_OUT on, it is outside the queue */
+/* a host that is not ready for the lock; from LISTED_OUT on, it is outside the queue */
+struct listed_host {
     uint32_t member;
     enum listed_fault fault;
     const char *why; /* may be NULL */
@@ -18,45 +20,49 @@ struct listed_lock {
     const json_t *row; /* only for printing */
     struct blob *name;
     char *label;     /* the name, as terminal_label() writes it */
-    uint64_t fence;  /* 0: it is free */
-    uint32_t holder; /* 0, here and for each other member: none, or not known */
-    const char *why; /* the holder is starting, stopping or stuck */
+    uint64_t fence;  /* 0 if the lock is free */
+    uint32_t holder; /* a member id; in all such fields, 0 means none or unknown */
+    const char *why; /* why the holder is starting, stopping or stuck */
     bool is_service, has_units, is_paused, is_stopping, is_starting, is_stuck;
     bool is_failing;     /* the holder's check fails, and it stays as the last resort */
-    bool follows_leader; /* the candidate on each new leader asks for it */
+    bool follows_leader; /* the lock candidate on each new leader asks for the lock */
     bool has_differing;  /* a host in the queue has other addresses or units than the holder */
-    const json_t *units; /* their names; may be NULL */
+    const json_t *units; /* the names of the systemd units; may be NULL */
     uint64_t age_ms;     /* of the holder. UINT64_MAX: not known */
-    uint32_t paused_on, last_on; /* the second: its last holder, if `pause --stop` keeps it free */
+    /* member ids; `last_on` had the last holder, if `pause --stop` keeps the lock free */
+    uint32_t paused_on, last_on;
     uint64_t standbys;
-    bool is_cut; /* more contestants wait than `waiting` names */
+    bool is_cut; /* more candidates wait than `waiting` lists */
     uint32_t waiting[LISTED_HOSTS_MAX], waiting_count;
     struct listed_host unready[LISTED_HOSTS_MAX];
     uint32_t unready_count;
 };
 
-struct locks_view { /* all zeros: there is no answer. It owns all that its locks point to */
+struct locks_view { /* all zeros if there is no answer; owns everything that its locks point to */
     json_t *answer;
-    json_t *places;            /* in `locks`, by label */
+    json_t *places;            /* maps a label to its index in `locks` */
     struct listed_lock *locks; /* the free ones come first */
     uint32_t count, capacity;
 };
 
-call_fn locks_list; /* the answer to `locks`, with all its pages */
+call_fn locks_list; /* fetches all pages of `locks`, and merges them into one answer */
 
-/* Frees the last answer, and takes over this one, which may be NULL. */
+/* Replaces the view's contents with the decoded `answer`, and takes over that reference. Frees the
+ * previous answer. NULL clears the view. */
 void locks_view_take(struct locks_view *v, json_t *answer);
-/* For a lock that is not listed, this is a free one without a name. */
+/* Returns the lock with this label. If it is not listed, returns a free lock without a name. */
 const struct listed_lock *locks_view_find(const struct locks_view *v, const char *label);
 
 uint32_t listed_waiting_on(const struct listed_lock *lock, uint32_t member);
-uint32_t listed_standbys_on(const struct listed_lock *lock, uint32_t member); /* of those */
+/* the waiting candidates on the member that could take over */
+uint32_t listed_standbys_on(const struct listed_lock *lock, uint32_t member);
 const struct listed_host *listed_unready_on(const struct listed_lock *lock,
-                                            uint32_t member); /* or NULL */
-/* The holder and the standbys that the lock would have left. One that is unavailable would be a
- * standby again if its member recovered. UINT64_MAX: the lock loses none. */
+                                            uint32_t member); /* NULL if there is none */
+/* Returns how many instances (holder and standbys) the lock would have left without `member`, or
+ * UINT64_MAX if it would lose none. An unavailable candidate on that member counts as a loss,
+ * because it would be a standby again if the member recovered. */
 uint64_t listed_copies_without(const struct listed_lock *lock, uint32_t member);
-/* Does the lock have a contestant on that member, and no holder or other contestant? */
+/* Returns true if the lock is free, and all its candidates, at least one, are on `member`. */
 bool listed_waits_only_on(const struct listed_lock *lock, uint32_t member);
 
 #endif

@@ -17,7 +17,7 @@ int fill_id(const char *what, const char *text, uint32_t *id, struct ctl_error *
     return 0;
 }
 
-/* Also one that is no id, such as -1 or 1.5. */
+/* Returns true if the text is a number, including one that is not a valid id, such as -1 or 1.5. */
 static bool is_number(const char *text)
 {
     static const char digits[] = "0123456789";
@@ -28,7 +28,8 @@ static bool is_number(const char *text)
     return text[strspn(text, digits)] == 0;
 }
 
-/* inet_aton() also takes the short forms that a resolver takes, such as 10.1. */
+/* Returns true if the text is an IP address or HOST:PORT. inet_aton() is used because it also
+ * accepts the short forms that a resolver accepts, such as 10.1. */
 static bool is_address(const char *text)
 {
     struct host_port with_port;

@@ -9,21 +9,24 @@
 #include "client/options.h"
 #include "config/config.h"
 
-/* The file of --config, or the one that raftd reads by default. */
+/* Returns the path given by --config, or the file that raftd reads by default. */
 const char *node_config_path(const struct invocation *inv);
 
-/* The file of --ca-key, or tls/ca.key beside the configuration. */
+/* Writes the path of the CA's key to `out`: --ca-key, or tls/ca.key beside the configuration
+ * file. */
 void node_config_ca_key(const struct invocation *inv, char out[PATH_MAX]);
 
-/* Loads that file as raftd does. 0, or a negative code and the error. */
+/* Loads the file of node_config_path() as raftd does. Returns 0, or a negative code with `e` filled
+ * in. */
 int node_config_load(const struct invocation *inv, struct config *out, struct ctl_error *e);
 
-/* config_load() for a command: the warnings go to stderr, and the first error to `e`. */
+/* Loads a configuration with config_load(). Prints the warnings to stderr, and puts the first error
+ * into `e`. */
 int node_config_read(const char *path, const char *const *overrides, uint32_t overrides_count,
                      struct config *out, struct ctl_error *e);
 
-/* Lets `ctl` use the admin socket of `c`, which it borrows. --socket wins, and so does
- * RAFTCTL_SOCKET unless --config is given. */
+/* Makes `ctl` use the admin socket of the configuration `c`, whose string it borrows. --socket
+ * takes precedence, and so does RAFTCTL_SOCKET unless --config is given. */
 void node_config_use_socket(struct ctl *ctl, const struct invocation *inv, const struct config *c);
 
 #endif

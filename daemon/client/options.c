@@ -25,7 +25,7 @@ static const char *const revision_choices[] = {"short", NULL};
 
 #define DAY_MS CTL_TIMEOUT_MAX_MS
 
-/* No error repeats the line of an invitation, which is a secret. */
+/* Replaces any error message that would repeat an invitation, which is a secret. */
 #define NO_LINE_HERE                                                                               \
     "an invitation is a secret, and other users can see a command line. Run raftctl join "         \
     "without it, and paste it there, or use a pipe"
@@ -327,11 +327,11 @@ struct parser {
     const struct command *commands;
     uint32_t count, at;
     char *const *words;
-    uint32_t line;  /* of a file; 0: the command line */
+    uint32_t line;  /* line number in a lock's file; 0 for the command line */
     bool only_args; /* after -- */
-    bool unknown;   /* the command is; the words after it are ignored */
+    bool unknown;   /* the command is unknown, so the words after it are ignored */
     struct invocation *inv;
-    struct ctl_error *error; /* code 0: no mistake yet */
+    struct ctl_error *error; /* its code is 0 until the first mistake */
     bool is_key;             /* the value comes from a lock's file */
 };
 
@@ -340,7 +340,8 @@ static bool option_applies(const struct command *command, enum option_id id)
     return id < OPT_GLOBALS || (command && command_takes(command, id));
 }
 
-/* Only the first mistake is reported, because later ones are often caused by it. */
+/* Records a usage error, unless there is one already, because later mistakes are often caused by
+ * the first. */
 #define MISTAKE(p, ...)                                                                            \
     do {                                                                                           \
         if ((p)->error->code == 0) {                                                               \
@@ -348,7 +349,7 @@ static bool option_applies(const struct command *command, enum option_id id)
         }                                                                                          \
     } while (0)
 
-/* Returns what precedes the name of an option in a message. In a lock's file it is a key. */
+/* Returns the prefix of an option's name in a message: "--", or "" for a key in a lock's file. */
 static const char *dashes(const struct parser *p)
 {
     return p->is_key ? "" : "--";
@@ -503,7 +504,8 @@ static void add_value(struct parser *p, enum option_id id, struct option_values 
     p->inv->line[id] = values->line[0];
 }
 
-/* Remove quotes and a comment. A key, name, value or script is taken byte for byte. */
+/* Returns an option's value without quotes and a trailing comment, which are removed in place. A
+ * key, lock name, value or script is returned unchanged. */
 static const char *read_typed(enum option_id id, char *typed)
 {
     const unsigned how = ctl_options[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
@@ -513,7 +515,8 @@ static const char *read_typed(enum option_id id, char *typed)
                : typed_read(typed, how | TYPED_ARGUMENT, NULL);
 }
 
-/* `given` is NULL for a flag without a value. */
+/* Validates the value of an option and stores it in the invocation. `given` is NULL for a flag
+ * without a value. */
 static void take_value(struct parser *p, enum option_id id, const char *given)
 {
     const struct option *o = &ctl_options[id];
@@ -567,7 +570,8 @@ int options_take(struct invocation *inv, enum option_id id, const char *text, ui
     return e->code;
 }
 
-/* By its letter, if `size` is 0. Options of different commands may have the same name. */
+/* Returns the command's option with this name of `size` bytes, or with this letter if `size` is 0.
+ * Returns OPT_COUNT if there is none. Options of different commands may have the same name. */
 static enum option_id find(const struct command *command, const char *name, size_t size)
 {
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
@@ -605,7 +609,8 @@ static void unknown_option(struct parser *p, const char *word)
     }
 }
 
-/* The value is part of the word (`inside`), or it is the next word. */
+/* Parses one option and its value. The value is `inside`, a part of the option's word, or the next
+ * word if `inside` is NULL. */
 static void take_option(struct parser *p, enum option_id id, const char *word, char *inside)
 {
     if (id >= OPT_COUNT) {
@@ -639,7 +644,7 @@ static void take_long(struct parser *p, char *word)
     take_option(p, find(p->inv->command, word + 2, size), word, equals ? equals + 1 : NULL);
 }
 
-/* -q, -s PATH, -sPATH, -qs PATH */
+/* Parses a word of short options, as in -q, -s PATH, -sPATH or -qs PATH. */
 static void take_letters(struct parser *p, char *word)
 {
     for (char *c = word + 1; *c; c++) {
@@ -731,7 +736,8 @@ static void check_complete(struct parser *p)
     }
 }
 
-/* Is the word a number, as in "put n -5"? No option has a digit as its letter. */
+/* Returns true if a word that begins with '-' is a negative number and thus an argument, as in "put
+ * n -5". No option has a digit as its letter. */
 static bool is_number(const struct parser *p, const char *word)
 {
     const struct command *c = p->inv->command;

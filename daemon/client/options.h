@@ -114,27 +114,29 @@ enum option_kind {
     OPTION_NUMBER,   /* low..high, or the only word of `choices`, which is the number 0 */
     OPTION_SIZE,     /* low..high bytes */
     OPTION_DURATION, /* low..high ms */
-    OPTION_CHOICE,   /* one of `choices`, number: which */
+    OPTION_CHOICE,   /* one of `choices`; the number is its index */
 };
 
 /* What a reload does with a change of an option in the file of a lock. */
 enum option_key {
     KEY_NONE,  /* the file has no such key */
-    KEY_FIXED, /* only a new start applies it */
-    KEY_LIVE,  /* context->inv gets it. A resource with a copy needs `reload` (resource.h) */
+    KEY_FIXED, /* a change needs a restart */
+    /* a reload updates context->inv; a resource that copies the value needs `reload`
+     * (resource.h) */
+    KEY_LIVE,
 };
 
 enum option_script {
     SCRIPT_NONE,
     SCRIPT_PLAIN,          /* the value is a line for /bin/sh */
-    SCRIPT_WITH_ARGUMENTS, /* the same, with script_put_command() */
+    SCRIPT_WITH_ARGUMENTS, /* the same, and script_put_command() adds arguments */
 };
 
 struct option {
     const char *name; /* without dashes */
-    char letter;      /* 0: none */
+    char letter;      /* the short option; 0 if none */
     enum option_kind kind;
-    const char *value; /* placeholder in help; NULL: takes none */
+    const char *value; /* placeholder in help; NULL if the option takes no value */
     uint64_t low, high;
     const char *const *choices; /* NULL-terminated */
     const char *help;
@@ -159,43 +161,48 @@ struct invocation {
     const struct command *command; /* NULL: no command word was given */
     uint32_t args_count;
     const char *args[INVOCATION_ARGS_MAX];
-    char *const *rest; /* see struct command_args: as it stands, up to a NULL; may be empty */
-    bool is_line;      /* of a batch */
+    /* the other program's command line (see struct command_args); ends with NULL, may be empty */
+    char *const *rest;
+    bool is_line; /* the command is a line of a batch */
     bool set[OPT_COUNT];
     const char *text[OPT_COUNT];
     uint64_t number[OPT_COUNT];
-    uint32_t line[OPT_COUNT]; /* in the file of a lock; 0: from the command line */
+    uint32_t line[OPT_COUNT]; /* line number in the lock's file; 0 if from the command line */
     struct option_values addresses, units;
     uint32_t warnings_count;
     const char **warnings; /* see lock_file_warn() */
 };
 
-/* Parse words for a table of commands (argv without the program's name). The first mistake is the
- * one reported, but all words are looked at, so that --json counts wherever it stands; `out` is
- * filled in either way. 0, or -RD_EUSAGE. --help and --version win over missing arguments.
- * words[count] is NULL. */
+/* Parses a command line (argv without the program's name; words[count] is NULL) into `out`. Returns
+ * 0, or -RD_EUSAGE for the first mistake. Even then all words are parsed and `out` is filled in, so
+ * that --json works in any position. --help and --version take precedence over missing
+ * arguments. */
 int options_parse(const struct command *commands, uint32_t count, char *const *words,
                   struct invocation *out, struct ctl_error *e);
 
-/* Checks and stores a value from a line of a file. Borrows `text`. 0, or -RD_EUSAGE. */
+/* Validates an option's value from this line of a lock's file, and stores it in `inv`, which
+ * borrows `text`. Returns 0 or -RD_EUSAGE. */
 int options_take(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
                  struct ctl_error *e);
-/* The number of an option, or `absent` if it is not given. */
+/* Returns the numeric value of an option, or `absent` if the option is not given. */
 uint64_t options_number(const struct invocation *inv, enum option_id id, uint64_t absent);
-/* NULL: the option cannot be repeated. */
+/* Returns the list of values of a repeatable option, or NULL if the option cannot be repeated. */
 struct option_values *options_values(struct invocation *inv, enum option_id id);
-/* A value as options_take() takes it, counted from 0. NULL: the option has no more. */
+/* Returns the option's value with index `number`, in the form that options_take() accepts, or NULL
+ * if there is no such value. */
 const char *options_text(const struct invocation *inv, enum option_id id, uint32_t number);
-/* Has the option another value, or other values, in `b`? 2s and 2000ms are the same. */
+/* Returns true if the option has different values in `a` and `b`. Parsed values are compared, so 2s
+ * equals 2000ms. */
 bool options_differ(const struct invocation *a, const struct invocation *b, enum option_id id);
 
-/* The help of an option, as this command means it. */
+/* Returns the help text of an option, in the wording for this command if there is a special one. */
 const char *options_help(const struct command *command, enum option_id id);
 
-/* Returns --label, or else RAFTCTL_LABEL; NULL: neither is set. */
+/* Returns --label, or else RAFTCTL_LABEL, or NULL if neither is set. */
 const char *options_label(const struct invocation *inv);
 
-/* These two overrides can also be set by RAFTCTL_UNSUPERVISED=yes and RAFTCTL_BARRIER=none. */
+/* These two functions return true if --unsupervised or --barrier none is given, or is set by
+ * RAFTCTL_UNSUPERVISED=yes or RAFTCTL_BARRIER=none. */
 bool options_allow_unsupervised(const struct invocation *inv);
 bool options_waive_barrier(const struct invocation *inv);
 

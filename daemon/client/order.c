@@ -15,7 +15,7 @@
 #include "base/utf8.h"
 #include "client/client.h"
 
-enum { PATIENCE_MS = 300 }; /* with the directory of users, and with raftd */
+enum { PATIENCE_MS = 300 }; /* the longest wait for the user database, and for raftd */
 
 /* ---- The user ---- */
 
@@ -35,8 +35,9 @@ static bool parse_uid(const char *text, uid_t *out)
     return is_uid;
 }
 
-/* Returns the user who has logged in. The kernel keeps that through sudo and su. If it has none, as
- * in a container, sudo's variable counts, but only for root: any other user could set it. */
+/* Returns the user who has logged in, whom the kernel remembers through sudo and su. If the kernel
+ * has none, as in a container, SUDO_UID is used, but only for root, because any other user could
+ * set it. */
 static uid_t login_user(void)
 {
     const int fd = open("/proc/self/loginuid", O_RDONLY | O_CLOEXEC);
@@ -60,8 +61,8 @@ static void look_up(void *job)
     }
 }
 
-/* Writes "root", or "alice as root". The directory of users may be down when an operator is needed,
- * so a user may get only a number. */
+/* Writes the user's name for the audit record, such as "root" or "alice as root". If the user
+ * database does not answer in time, which can happen during an outage, the numeric uid is used. */
 static void name_user(char *out, size_t size)
 {
     struct users u = {.ids = {[LOGIN] = login_user(), [EFFECTIVE] = geteuid()}};
@@ -86,8 +87,8 @@ static void put_word(struct buf *out, const char *prefix, const char *word)
                word[shown] ? "..." : "");
 }
 
-/* Returns the arguments, the flags, and the options that name a member or a lock. A program or a
- * script may contain a secret, and is left out. */
+/* Returns the command's arguments for the audit record, with its flags and the options that name a
+ * member or a lock. Programs and scripts are left out, because they may contain a secret. */
 static struct blob *arguments_of(const struct invocation *inv)
 {
     struct buf words = BUF_INIT;
@@ -110,8 +111,9 @@ static struct blob *arguments_of(const struct invocation *inv)
     return arguments;
 }
 
-/* Sends a request on a connection of its own, which a late answer cannot disturb. The wait for the
- * answer puts the request before those of the command. */
+/* Sends an audit request on a separate connection, so that a late answer cannot disturb the
+ * command. Waits briefly for the answer, so that raftd gets this request before those of the
+ * command. Errors are ignored. */
 static void tell(const struct ctl *ctl, const char *name, struct admin_request *req)
 {
     const uint64_t deadline = ctl_deadline(PATIENCE_MS);

@@ -1,13 +1,15 @@
-/* order.h - tells raftd which user has given a command that changes the cluster, and how that
- * command has ended. If raftd does not take that, the command runs all the same. Threads: one. */
+/* order.h - sends raftd the audit record of a command that changes the cluster: which user ran it,
+ * and how it ended. The command runs even if raftd does not accept the record. Threads: one. */
 #ifndef RAFTD_CLIENT_ORDER_H
 #define RAFTD_CLIENT_ORDER_H
 
 #include "client/command.h"
 
-/* Returns the request for order_end(). */
+/* Reports to raftd that the user has started this command. Returns the audit record, which the
+ * caller passes to order_end(). */
 struct admin_request order_begin(const struct ctl *ctl, const struct invocation *inv);
-/* Frees the request. `status` and `e` are the result of the command, as of a run_fn. */
+/* Reports to raftd how the command has ended, and frees the audit record. `status` and `e` are the
+ * command's result, as a run_fn returns it. */
 void order_end(const struct ctl *ctl, struct admin_request *order, int status,
                const struct ctl_error *e);
 

@@ -17,7 +17,7 @@ enum { REPORT_WAIT_MS = 2000 };
 
 static struct {
     bool never_blocks;
-    uint64_t dropped; /* lines, since the last one that was written */
+    uint64_t dropped; /* lines dropped since the last one that was written */
     bool is_cut;      /* only a part of the last line was written */
 } sink;
 
@@ -26,8 +26,8 @@ void ctl_never_block(void)
     sink.never_blocks = true;
 }
 
-/* Writes what the descriptor takes until that time, and returns the number of bytes. A pipe
- * without a reader does not end raftctl. */
+/* Writes as much of `text` as the descriptor accepts before `until`, and returns the number of
+ * bytes written. SIGPIPE is suppressed, so a pipe without a reader does not end raftctl. */
 static size_t write_until(int fd, const struct buf *text, mono_ms until)
 {
     const sigset_t broken_pipe = ctl_signals((const int[]){SIGPIPE, 0});
@@ -53,7 +53,8 @@ static size_t write_until(int fd, const struct buf *text, mono_ms until)
     return done;
 }
 
-/* Writes a line after the number of those that are missing, or counts it as missing. */
+/* Writes a line to stderr, or counts it as dropped if stderr stays full for `wait_ms`. If earlier
+ * lines were dropped, a line with their number comes first. */
 static void say_or_drop(const char *line, uint64_t wait_ms)
 {
     struct buf text = BUF_INIT;
@@ -187,7 +188,7 @@ void ctl_warn(const char *command, const char *format, ...)
     va_end(args);
 }
 
-/* JSON has escaped only the control characters of ASCII. */
+/* On a terminal, control characters are made visible, because JSON escapes only those of ASCII. */
 int ctl_write(const struct buf *out, struct ctl_error *e)
 {
     struct buf safe = BUF_INIT;

@@ -7,7 +7,7 @@
 
 #define NONE UINT64_MAX
 
-/* ---- Words ---- */
+/* ---- The text of a step ---- */
 
 static void put_catching_up(const json_t *progress, struct buf *out)
 {
@@ -24,8 +24,9 @@ static void put_catching_up(const json_t *progress, struct buf *out)
     }
 }
 
-/* A step without words of its own is shown by its name, which is snake_case. Each character has
- * to take one column of a terminal, or the line could not be overwritten. */
+/* Appends the snake_case name of a step that has no text of its own, with blanks for underscores.
+ * Other special characters become '?', because the line can only be overwritten if each byte takes
+ * one column. */
 static void put_name(const char *step, struct buf *out)
 {
     if (!step[0]) {
@@ -66,7 +67,7 @@ static void describe(struct progress *p, const void *json, size_t json_size)
     json_decref(answer);
 }
 
-/* ---- When ---- */
+/* ---- Timing ---- */
 
 void progress_begin(struct progress *p, enum progress_style style, uint64_t now)
 {

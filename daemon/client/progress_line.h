@@ -45,16 +45,18 @@ struct progress {
 
 void progress_begin(struct progress *p, enum progress_style style, uint64_t now);
 
-/* Set the text that a terminal shows until raftd reports progress. Each byte of it has to take one
+/* Sets the text that a terminal shows until raftd reports progress. Each byte of it has to take one
  * column. */
 void progress_await(struct progress *p, const char *words);
 
-/* Take a report of raftd: {"progress":{...}}. Anything else is shown as an unknown step. A step
- * that only a newer raftd knows is shown by its name. */
+/* Handles a progress report of raftd, {"progress":{...}}, and appends any output that is due to
+ * `out`. Anything else is shown as an unknown step. A step that only a newer raftd knows is shown
+ * by its name. */
 void progress_take(struct progress *p, const void *json, size_t json_size, uint64_t now,
                    struct buf *out);
 
-/* When to call progress_tick() if nothing else happens; UINT64_MAX: not at all. */
+/* Returns the time at which progress_tick() has to be called next, or UINT64_MAX if there is
+ * nothing to show. */
 uint64_t progress_due(const struct progress *p);
 void progress_tick(struct progress *p, uint64_t now, struct buf *out);
 

@@ -25,7 +25,7 @@ static int take_reply(struct resumed *w, const struct admin_reply *reply, struct
     return code;
 }
 
-/* Watches over one connection. Returns why that ended. */
+/* Connects, sends the request and handles its replies until an error occurs. Returns that error. */
 static int watch_once(struct resumed *w, struct ctl_error *e)
 {
     struct ctl *ctl = w->ctl;
@@ -64,7 +64,8 @@ static int watch_again(struct resumed *w, struct ctl_error *e)
     return watch_once(w, e);
 }
 
-/* After a restart of raftd, other sidecars may have taken the room. */
+/* -RD_ETOO_LARGE is retried during an interruption, because after a restart of raftd other sidecars
+ * may have used up its limit. */
 int resumed_run(struct resumed *w, struct ctl_error *e)
 {
     int code = watch_once(w, e);

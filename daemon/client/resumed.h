@@ -10,11 +10,12 @@ struct resumed {
     struct admin_request request; /* take() may change it for the next connection */
     int (*take)(struct resumed *w, const json_t *reply, struct ctl_error *e);
     void *user;
-    bool has_begun; /* an earlier reply was taken */
-    bool is_away;   /* the stream was interrupted since then */
+    bool has_begun; /* at least one reply has been handled */
+    bool is_away;   /* the stream was interrupted after the last reply */
 };
 
-/* Returns why the stream has ended for good. Frees the request. */
+/* Sends the request and passes each reply to `w->take`, reconnecting after temporary errors.
+ * Returns the error that has ended the stream for good. Frees the request. */
 int resumed_run(struct resumed *w, struct ctl_error *e);
 
 #endif

@@ -43,7 +43,8 @@ void service_put_if_down(const json_t *record, struct buf *out)
     }
 }
 
-/* Returns what has to precede the next label. */
+/* Appends `before` and "LABEL on MEMBER", if there is a label. Returns the separator that has to
+ * precede the next label. */
 static const char *put_label(const json_t *answer, uint64_t member, const char *label,
                              const char *before, struct buf *out)
 {

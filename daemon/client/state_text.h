@@ -6,10 +6,11 @@
 
 #include "base/buf.h"
 
-bool lock_state_is(const json_t *answer); /* is it about a lock? */
-/* The name of a state or role, with blanks in place of its underscores. */
+bool lock_state_is(const json_t *answer); /* true if the answer is about a lock */
+/* Appends the name of a state or role, with blanks in place of its underscores. */
 void state_put_words(struct buf *out, const char *name);
-/* As part of a sentence: "this node is follower in term 7, node 1 leads". */
+/* Appends the state of this node, or of a lock, as part of a sentence: "this node is follower in
+ * term 7, node 1 leads". */
 void render_where(const json_t *answer, struct buf *out);
 
 #endif

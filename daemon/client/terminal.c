@@ -14,7 +14,8 @@
 
 /* ---- Characters ---- */
 
-/* Read one character. A byte that is not UTF-8 counts as a control character. */
+/* Returns the next character and advances `*text`. A byte that is not valid UTF-8 counts as a
+ * control character. */
 static wchar_t take_char(const char **text)
 {
     const uint8_t *p = (const uint8_t *)*text;
@@ -112,7 +113,8 @@ void terminal_printf(struct buf *out, const char *format, ...)
     buf_done(&text);
 }
 
-/* Scripts get all characters beyond ASCII as they are. */
+/* Appends the bytes with backslash escapes. Control characters beyond ASCII are escaped only with
+ * `all_controls` or on a terminal, so that scripts get them unchanged. */
 static void escape(struct buf *out, const void *data, size_t size, bool all_controls)
 {
     const uint8_t *p = data;
@@ -158,7 +160,8 @@ void table_cell(struct table *t, const char *format, ...)
     buf_done(&text);
 }
 
-/* Marks the columns to leave out. Returns the gap between the others. */
+/* Sets `hidden` for the spare columns that have to be dropped to fit the table's width. Returns the
+ * gap between the remaining columns. */
 static size_t table_hide(const struct table *t, const size_t *widths, bool *hidden)
 {
     size_t gaps = t->columns - 1;
@@ -177,7 +180,8 @@ static size_t table_hide(const struct table *t, const size_t *widths, bool *hidd
     return 1;
 }
 
-/* The same, and narrows the columns that may be cut. They share the free space equally. */
+/* Fits the table into its maximum width: narrows the columns that may be cut, which share the free
+ * space equally, and hides spare columns. Returns the gap between columns. */
 static size_t table_fit(const struct table *t, size_t *widths, bool *hidden)
 {
     size_t missing[TABLE_COLUMNS_MAX] = {0};
@@ -278,8 +282,9 @@ size_t terminal_columns(void)
     return window.ws_col == 0 ? USUAL : max_u64(window.ws_col, LEAST);
 }
 
-/* Where to break a line: at the last blank behind column `from` that leaves at most `columns`, else
- * at the next blank. NULL: the line is short enough or has no blank. Colours take no columns. */
+/* Returns the blank at which to break a line: the last one after column `from` that leaves at most
+ * `columns`, or else the next one. Returns NULL if the line is short enough or has no blank. Colour
+ * sequences take no columns. */
 static const char *find_break(const char *line, size_t from, size_t columns)
 {
     const char *found = NULL;
@@ -303,7 +308,7 @@ void terminal_wrap(struct buf *out, size_t begin, size_t indent, size_t columns)
 {
     char *text = mem_strdup(buf_str(out) + begin);
     const char *line = text;
-    size_t column = 0; /* where `line` begins */
+    size_t column = 0; /* the column in which `line` begins */
 
     out->size = columns ? begin : out->size;
     while (columns && *line) {
