@@ -1,5 +1,6 @@
-/* drops.h - when each member has dropped out recently. The leader counts, and its report tells all
- * (leader_report.h). So the count outlasts a leader. node.h has the view. */
+/* drops.h - records when each member has recently stopped answering ("dropped out"). The leader
+ * counts the drops and sends them to all members in its report (leader_report.h), so the count
+ * survives a change of leader. node.h declares the queries. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_DROPS_H
 #define RAFTD_CORE_NODE_LEADERSHIP_DROPS_H
 
@@ -9,20 +10,23 @@ struct node;
 
 struct member_drops {
     raft_id id;
-    raft_index session;     /* an id can be added again */
-    struct peer_drops told; /* with the ages as of `at` */
+    raft_index session;     /* distinguishes members that were added with the same id */
+    struct peer_drops told; /* the ages are relative to `at` */
     mono_ms at;
 };
 
 struct drops {
     struct member_drops rows[RAFT_MEMBERS_MAX];
-    mono_ms sound_since; /* this leader has had a majority without a break; 0: it has none */
+    mono_ms sound_since; /* since when this leader has had a majority; 0 if it has none */
 };
 
-void drops_turn(struct node *n); /* counts the members that have just dropped out */
-struct peer_drops drops_of(const struct node *n, raft_id id);                /* as of now */
-void drops_take(struct node *n, raft_id id, const struct peer_drops *drops); /* keeps them */
-/* On the leader: returns true if another member that answers has a link to this one. */
+/* On the leader, records the members that have just stopped answering. Call it in each turn. */
+void drops_turn(struct node *n);
+/* Returns the recent times at which a member stopped answering, as ages from now. */
+struct peer_drops drops_of(const struct node *n, raft_id id);
+/* Stores the list of times at which a member stopped answering. Ignores an id that is no member. */
+void drops_take(struct node *n, raft_id id, const struct peer_drops *drops);
+/* On the leader, returns true if another member that answers has a link to member `id`. */
 bool drops_is_reached_by_another(const struct node *n, raft_id id);
 
 #endif

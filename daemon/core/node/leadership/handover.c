@@ -1,13 +1,13 @@
-/* A hand-over of the leadership from its start to its result, and the one before the process
- * stops. */
+/* Tracks a handover of the leadership from its start to its result, including the handover before
+ * the process stops. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/minmax.h"
 #include "core/node/internal.h"
 
-/* Returns how long a hand-over may take after the offer: one election for the successor, and
- * another one if it does not win. */
+/* Returns how long a handover may take after the leadership was offered: one election for the
+ * successor, and another in case the successor does not win. */
 static mono_ms patience(const struct node *n)
 {
     mono_ms timeout = n->config.raft.election_timeout_ms;
@@ -16,7 +16,7 @@ static mono_ms patience(const struct node *n)
     return timeout + max_u64(view.takeover_ms, timeout);
 }
 
-/* Notes that a hand-over to this target is under way. A hand-over may change its target. */
+/* Records that a handover to `target` is under way. The target may change during a handover. */
 static void follow(struct node *n, raft_term term, raft_id target)
 {
     rd_assert(target != 0 && target != n->config.raft.id);
@@ -27,7 +27,7 @@ static void follow(struct node *n, raft_term term, raft_id target)
     n->handover.current.target = target;
 }
 
-/* Asks the core for a hand-over. Returns 0, or the code of its refusal. */
+/* Asks the Raft core for a handover. Returns 0, or the code with which the core refused. */
 static int begin(struct node *n, const struct raft_transfer *request)
 {
     const struct raft_view view = view_of(n);
@@ -63,7 +63,7 @@ int handover_try(struct node *n, enum handover_motive motive, const struct raft_
     const bool joins = n->handover.current.phase == NODE_HANDOVER_UNDER_WAY;
     const int code = begin(n, request);
 
-    rd_assert(motive != MOTIVE_NONE && request->target == 0); /* a motive only limits the choice */
+    rd_assert(motive != MOTIVE_NONE && request->target == 0); /* a reason only limits the choice */
     if (code == 0 && !joins) {
         n->handover.current.motive = n->out.began.motive = motive;
         n->out.began.to = n->handover.current.target;
@@ -86,7 +86,7 @@ void handover_notice(struct node *n)
     }
 }
 
-/* Reports the end of a hand-over to the daemon, which logs it. */
+/* Reports the end of a handover to the daemon, which logs it. */
 static void tell(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     n->out.handover.over = true;
@@ -97,7 +97,7 @@ static void tell(struct node *n, int code, raft_id to, raft_term term, const cha
     (void)snprintf(n->out.handover.why, sizeof n->out.handover.why, "%s", code ? why : "");
 }
 
-/* Ends the hand-over, and keeps its result for the requests that wait for it. */
+/* Ends the handover, and keeps its result for the requests that wait for it. */
 static void end(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     struct handover *h = &n->handover;
@@ -131,7 +131,7 @@ bool handover_take_end(struct node *n, struct handover_end *out)
     return ended;
 }
 
-/* Ends the hand-over, with the same result for the log and for the requests. */
+/* Ends the handover, and gives the same result to the log and to the waiting requests. */
 static void over(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     tell(n, code, to, term, why);
@@ -154,7 +154,8 @@ void handover_ended(struct node *n, int code, const struct raft_reason *why)
     over(n, code, 0, 0, text);
 }
 
-/* Returns the leader of a later term that has committed an entry in it; 0: not known. */
+/* Returns the leader of a later term once it has committed an entry in that term, or 0 if none is
+ * known. */
 static raft_id successor(const struct node *n, const struct raft_view *view)
 {
     if (view->term <= n->handover.current.term) {
@@ -163,8 +164,8 @@ static raft_id successor(const struct node *n, const struct raft_view *view)
     return node_is_removed(n) ? view->leader : self_known_leader(n, n->now);
 }
 
-/* Ends a hand-over as a success, because its successor hands over already. A leader does that only
- * after its first commit, which this node may never see. */
+/* Ends this node's handover successfully, because the successor is already handing over in turn. A
+ * leader does that only after its first commit, which this node may never see. */
 void handover_note_next(struct node *n, raft_id leader, raft_term term)
 {
     if (n->handover.current.phase == NODE_HANDOVER_GIVEN && leader && leader != n->config.raft.id &&
@@ -173,8 +174,8 @@ void handover_note_next(struct node *n, raft_id leader, raft_term term)
     }
 }
 
-/* Ends a hand-over whose former leader was removed. Only a successor can have removed it, but which
- * one is not known. */
+/* Ends a handover after this node was removed from the cluster. Only a successor can have removed
+ * it, but this node does not know which member that is. */
 static void removed_meanwhile(struct node *n, raft_term term)
 {
     static const char why[] = "this node was removed before it learned which node leads";
@@ -183,8 +184,8 @@ static void removed_meanwhile(struct node *n, raft_term term)
     end(n, -RD_EUNKNOWN_OUTCOME, 0, term, why);
 }
 
-/* Waits for the successor after the offer, and ends the hand-over when the result is known or
- * overdue. */
+/* Waits for the successor after the leadership was offered, and ends the handover when the result
+ * is known or overdue. */
 static void turn_given(struct node *n)
 {
     char why[PEER_WHY_SIZE];
@@ -207,8 +208,8 @@ static void turn_given(struct node *n)
 
 /* ---- About to stop ---- */
 
-/* Prepares the stop of this process. If no voter takes over, the programs get all the time but what
- * their claims need to expire. */
+/* Prepares for this process to stop by `deadline`. If no voter takes over, the programs get all of
+ * that time, except what their claims need to expire. */
 void node_retire(struct node *n, mono_ms deadline)
 {
     const uint32_t time_ms = handover_time_until(n, deadline);
@@ -220,7 +221,7 @@ void node_retire(struct node *n, mono_ms deadline)
     n->handover.stop_ms = time_ms - min_u32(n->config.raft.election_timeout_ms, time_ms / 2);
     n->handover.stop_by = n->now + n->handover.stop_ms;
     core_step(n, &(struct raft_event){.type = RAFT_EV_RETIRE});
-    if (view.transfer && view.phase < TRANSFER_HOLD) { /* its waits may be too long now */
+    if (view.transfer && view.phase < TRANSFER_HOLD) { /* its timeouts may be too long now */
         (void)begin(n, &(struct raft_transfer){.patience_ms = time_ms});
     }
 }
@@ -234,7 +235,7 @@ bool node_waits_to_hand_over(const struct node *n)
             n->now < n->handover.stop_by);
 }
 
-/* Says whether the programs of `exec` have to stop now, and how much time they have. */
+/* Returns whether the programs under `exec` have to stop now, and how much time they have. */
 struct node_stop node_stop_of_holders(const struct node *n)
 {
     const struct raft_view view = view_of(n);
@@ -246,8 +247,9 @@ struct node_stop node_stop_of_holders(const struct node *n)
         .time_ms = view.phase == TRANSFER_STOP ? view.transfer_stop_ms : n->handover.stop_ms};
 }
 
-/* Is there a service of a higher rank? Strays do not count, because a forgotten terminal of root
- * must not cost a service its grace. */
+/* Returns true if the table has a service of a higher rank than `rank`. Strays (unnamed programs on
+ * one voter) do not count, because a forgotten terminal of root must not cost a service its grace
+ * period. */
 static bool has_service_above(const struct application_table *t, enum application_rank rank)
 {
     TABLE_EACH (a, t) {
@@ -258,8 +260,9 @@ static bool has_service_above(const struct application_table *t, enum applicatio
     return false;
 }
 
-/* Does this hand-over keep an application of a higher rank waiting, so that it cannot wait for this
- * program? That is so if the other one was here at the start, or waits on the target. */
+/* Returns true if the current handover cannot wait for this program to stop, because that would
+ * delay an application of a higher rank. Such an application either was on this host when the
+ * handover began, or is waiting on the target. */
 bool node_is_outranked(const struct node *n, const struct application *app, bool has_rights)
 {
     const struct raft_view view = view_of(n);
@@ -273,7 +276,7 @@ bool node_is_outranked(const struct node *n, const struct application *app, bool
            peer_host_count(node_member_host(n, view.transfer), own);
 }
 
-/* Does this node lead, and is there another voter? */
+/* Returns true if this node leads and the cluster has another voter. */
 static bool leads_voters(const struct node *n)
 {
     return view_of(n).state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) > 1;
@@ -289,8 +292,8 @@ bool handover_is_idle(const struct node *n)
     return !leads_voters(n) && n->handover.current.phase == NODE_HANDOVER_NONE;
 }
 
-/* Reports why the process stops without a hand-over. Earlier refusals were not reported, because
- * the next attempt could succeed. */
+/* Reports why the process stops without a handover. Earlier refusals were not reported, because the
+ * next attempt could have succeeded. */
 static void refusal_explain(struct node *n)
 {
     const struct raft_view view = view_of(n);
@@ -321,8 +324,8 @@ void handover_retire_turn(struct node *n)
 
 /* ---- Time ---- */
 
-/* Notes a program that is still running when the wait for it is over. It loses its claim, and so
- * it is killed. */
+/* Records whether the programs were asked to stop, and whether one still runs when the wait is
+ * over. Such a program loses its claim and is killed. */
 static void note_programs(struct node *n, bool is_wait_over)
 {
     struct node_handover *h = &n->handover.current;

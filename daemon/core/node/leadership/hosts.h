@@ -1,7 +1,7 @@
-/* hosts.h - gathers the table of the applications (table.h). A follower tells its row with each
- * question for the leader's report, and that report tells all (leader_report.h). The last row of a
- * silent member is kept, also by a node that has never met it. Leaders with different tables could
- * pass the leadership back and forth. */
+/* hosts.h - builds the application table (table.h) from what the members report. A follower sends
+ * its instance list with each request for the leader's report, and that report passes all lists on
+ * (leader_report.h). The last list of a silent member is kept, even by a node that has never met
+ * the member, because leaders with different tables could pass the leadership back and forth. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_HOSTS_H
 #define RAFTD_CORE_NODE_LEADERSHIP_HOSTS_H
 
@@ -12,30 +12,35 @@ struct node;
 enum { HOSTS_SOURCES = 8 };
 
 struct told_host {
-    raft_id id; /* 0: this place is free */
+    raft_id id; /* 0 if this slot is free */
     struct peer_host host;
-    struct blob *row;     /* of its applications; one reference owned. NULL: not told */
-    mono_ms at;           /* when those were told */
-    raft_term term;       /* in which this node led then; 0: it did not lead */
-    mono_ms steady_since; /* in that term, it has asked in time and could write since then */
+    struct blob *row;     /* its instance list (one reference); NULL if not reported */
+    mono_ms at;           /* when `host` and `row` were reported */
+    raft_term term;       /* the term that this node led at that time; 0 if it did not lead */
+    mono_ms steady_since; /* since when, in that term, it has asked in time and could write */
 };
 
 struct hosts {
     struct told_host told[RAFT_MEMBERS_MAX];
     struct application_table table;
-    uint64_t taken;                  /* rows so far */
-    uint64_t sources[HOSTS_SOURCES]; /* of the table */
+    uint64_t taken;                  /* counts the changes of `told` */
+    uint64_t sources[HOSTS_SOURCES]; /* the inputs from which the table was built */
 };
 
-/* Keeps what a member has told. The row is borrowed. */
+/* Stores the host summary and the instance list that a member has reported. Takes its own reference
+ * to `row`. */
 void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *row);
-void hosts_forget(struct node *n, raft_id id); /* drops what that member has told */
-void hosts_free(struct node *n);               /* frees all rows */
-/* Returns what that member has told last. It is empty if the member has told nothing. */
+/* Drops the host summary and the instance list that a member has reported. */
+void hosts_forget(struct node *n, raft_id id);
+void hosts_free(struct node *n); /* Frees the stored instance lists of all members. */
+/* Returns what a member last reported about its host. The result is empty if it has reported
+ * nothing. */
 struct told_host hosts_told(const struct node *n, raft_id id);
-/* Returns one reference to the row of that member, with its ages of now; NULL: it tells none. */
+/* Returns a new reference to a member's instance list, with the ages brought up to date, or NULL if
+ * the member has reported none. */
 struct blob *hosts_row(const struct node *n, raft_id id);
-/* Brings the table up to date. Call it before the table is read, and before a hand-over begins. */
+/* Brings the application table up to date. Call it before the table is read, and before a handover
+ * begins. */
 void hosts_turn(struct node *n);
 
 #endif

@@ -8,14 +8,14 @@ enum {
     FORMAT = 1,
     CHANGE_BYTES = 3 * 8 + 2 * 4 + 1,
     UNNAMED_MAX = 8,   /* only so many of the newest changes wait for a name */
-    LINK_TIMEOUTS = 3, /* a node that was absent gets this many T to reach the others */
+    LINK_TIMEOUTS = 3, /* election timeouts that a node gets to reconnect after an absence */
 };
 
 /* ---- Words ---- */
 
 static const struct {
     const char *word;
-    const char *reason; /* # is the previous leader */
+    const char *reason; /* # stands for the previous leader */
 } causes[LEADER_HISTORY_CAUSES] = {
     [LEADER_HISTORY_STARTED] = {"started", "this node started"},
     [LEADER_HISTORY_STARTED_UNCLEAN] = {"started", "this node started; no stop was recorded"},
@@ -49,7 +49,7 @@ const char *leader_history_word(const struct leader_history_change *change)
 
 static const struct {
     const char *word;
-    const char *before, *after; /* the name of the application */
+    const char *before, *after; /* text around the application's name */
 } motive_texts[MOTIVES] = {
     [MOTIVE_LINKS] = {"links", "it lacked a link", NULL},
     [MOTIVE_ABSENT] = {"absent", "it had no application", ""},
@@ -106,7 +106,7 @@ static const struct leader_history_change *newest(const struct leader_history *c
     return leader_history_get(c, c->count - 1);
 }
 
-/* Appends a change. If the ring is full, the oldest one goes. */
+/* Appends a change to the history. If the ring is full, the oldest change is dropped. */
 static void push(struct leader_history *c, struct leader_history_change change)
 {
     c->ring[place(c, c->count)] = change;
@@ -122,7 +122,7 @@ static void push(struct leader_history *c, struct leader_history_change change)
     c->edits++;
 }
 
-/* Makes a change after which no leader is known. */
+/* Returns a history entry that says that no leader is known from `at_ms` on. */
 static struct leader_history_change vacancy(const struct leader_history *c,
                                             enum leader_history_cause cause, raft_term term,
                                             uint64_t at_ms)
@@ -136,8 +136,9 @@ static struct leader_history_change vacancy(const struct leader_history *c,
 
 /* ---- No leader ---- */
 
-/* Appends a time without a leader that began at `since`, and was noticed only now. The two clocks
- * do not tick together, so its time is kept after that of the last change. */
+/* Appends a period without a leader that began at `since` and was noticed only now. The monotonic
+ * clock and the wall clock drift apart, so the entry's time is kept from falling before the last
+ * change. */
 static void push_since(struct leader_history *c, const struct leader_history_facts *f,
                        enum leader_history_cause cause, mono_ms since)
 {
@@ -150,7 +151,7 @@ static void push_since(struct leader_history *c, const struct leader_history_fac
     c->changed_at = f->now;
 }
 
-/* Appends a time without a leader, unless the last change has this cause already. */
+/* Appends a period without a leader, unless the last change already has this cause. */
 static void push_once(struct leader_history *c, const struct leader_history_facts *f,
                       enum leader_history_cause cause)
 {
@@ -159,13 +160,13 @@ static void push_once(struct leader_history *c, const struct leader_history_fact
     }
 }
 
-/* Has the last known leader offered its leadership to a successor? */
+/* Returns true if the last known leader has offered its leadership to a successor. */
 static bool was_offered(const struct leader_history *c, const struct leader_history_facts *f)
 {
     return f->offer.to && f->offer.term == c->term;
 }
 
-/* Returns the cause for which this node no longer has its last leader. */
+/* Returns the cause that explains why this node no longer has its last leader. */
 static enum leader_history_cause why_lost(const struct leader_history *c,
                                           const struct leader_history_facts *f)
 {
@@ -187,8 +188,8 @@ static enum leader_history_cause why_lost(const struct leader_history *c,
     return f->is_linked ? LEADER_HISTORY_SILENT : LEADER_HISTORY_LOST;
 }
 
-/* Records that the leader is gone. A successor within an election timeout makes one change, not
- * two. */
+/* Records that the leader is gone. If a successor appears within an election timeout, the history
+ * gets one change instead of two. */
 static void note_loss(struct leader_history *c, const struct leader_history_facts *f)
 {
     enum leader_history_cause cause = why_lost(c, f);
@@ -211,7 +212,8 @@ static void note_quorum(struct leader_history *c, const struct leader_history_fa
     }
 }
 
-/* Has this process stood still? A short pause counts only if the node finds no leader after it. */
+/* Returns true if this process was paused before this turn. A short pause counts only if the node
+ * finds no leader after it. */
 static bool was_paused(const struct leader_history *c, const struct leader_history_facts *f)
 {
     return f->late_ms > (newest(c)->leader && !f->leader ? f->timeout_ms / 2 : f->timeout_ms);
@@ -241,7 +243,7 @@ void leader_history_stop(struct leader_history *c, uint64_t wall_ms)
 
 /* ---- A leader ---- */
 
-/* Returns the cause of a hand-over, as far as this node can see it. */
+/* Returns the cause to record for a handover, as far as this node can see it. */
 static enum leader_history_cause why_handed(const struct leader_history *c,
                                             const struct leader_history_facts *f)
 {
@@ -254,7 +256,7 @@ static enum leader_history_cause why_handed(const struct leader_history *c,
     return f->disk == PEER_DISK_LOW ? LEADER_HISTORY_HANDED_LOW : LEADER_HISTORY_HANDED;
 }
 
-/* Returns the cause for which the present leader leads. */
+/* Returns the cause that explains how the present leader came to lead. */
 static enum leader_history_cause why_leads(const struct leader_history *c,
                                            const struct leader_history_facts *f)
 {
@@ -279,8 +281,8 @@ static enum leader_history_cause why_leads(const struct leader_history *c,
     return was_there || f->has_voted ? LEADER_HISTORY_ELECTED : LEADER_HISTORY_FOUND;
 }
 
-/* Was the last change a recent hand-over without a motive? Its former leader may then be stopping.
- * */
+/* Returns true if the last change was a recent handover without a stated reason. The former leader
+ * may then be about to stop. */
 static bool may_leave(const struct leader_history *c, mono_ms now)
 {
     return newest(c)->cause == LEADER_HISTORY_HANDED && !newest(c)->motive &&
@@ -292,7 +294,7 @@ raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft
     return leader == c->leader && may_leave(c, now) ? newest(c)->previous : c->leader;
 }
 
-/* Records a new leader, or that its predecessor has disconnected after the hand-over. */
+/* Records a new leader, or that its predecessor has disconnected after the handover. */
 static void note_leader(struct leader_history *c, const struct leader_history_facts *f)
 {
     if (f->leader != newest(c)->leader || f->term != c->term) {
@@ -309,7 +311,8 @@ static void note_leader(struct leader_history *c, const struct leader_history_fa
                     .motive = cause == LEADER_HISTORY_HANDED ? f->offer.motive : MOTIVE_NONE});
         c->changed_at = f->now;
     } else if (may_leave(c, f->now) && !f->is_linked) {
-        /* No message says that a leader stops. This is what the other members see of it. */
+        /* No message announces that a leader stops, so the other members infer it from the lost
+         * link. */
         c->ring[place(c, c->count - 1)].cause = LEADER_HISTORY_HANDED_AND_LEFT;
         c->edits++;
     }
@@ -366,9 +369,9 @@ void leader_history_find_names(struct leader_history *c, const struct applicatio
     }
 }
 
-/* ---- Bytes: the number of changes, the changes, and a sum that includes format and cluster.
- * The motives and then the names follow with sums of their own. A stored file may lack
- * them ---- */
+/* ---- Encoding: the number of changes, the changes, and a checksum that includes format and
+ * cluster. The handover reasons and then the names follow, with checksums of their own. A stored
+ * file may lack them ---- */
 
 /* Returns the checksum of the changes. It also covers the format and the cluster. */
 static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
@@ -376,9 +379,9 @@ static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
     return crc32c(crc32c(FORMAT, cluster, sizeof *cluster), data, size);
 }
 
-/* Appends the names of the applications. Each has the number of its change, its size, its bytes and
- * a sum that continues the previous one. The newest come first, as far as they fit into the size
- * limit of the file. */
+/* Appends the names of the applications. Each name has the number of its change, its size, its
+ * bytes, and a checksum that continues the previous one. The newest come first, as many as fit into
+ * the size limit of the file. */
 static void encode_names(const struct leader_history *c, size_t start, struct buf *out)
 {
     static_assert(LEADER_HISTORY_MAX <= 256 && APPLICATION_NAME_SIZE <= 256, "a byte for each");
@@ -419,7 +422,8 @@ void leader_history_encode(const struct leader_history *c, const struct uuid *cl
     encode_names(c, start, out);
 }
 
-/* Takes the names at `rest`, up to the first one with a wrong sum. */
+/* Decodes the application names at `rest` into the history, and stops at the first name with a
+ * wrong checksum. */
 static void decode_names(struct leader_history *c, struct cursor rest)
 {
     for (;;) {
@@ -436,7 +440,8 @@ static void decode_names(struct leader_history *c, struct cursor rest)
     }
 }
 
-/* Takes the motives at `rest`, if they belong to the changes at `data`. */
+/* Decodes the handover reasons at `rest`, and then the names, if the checksum shows that they
+ * belong to the changes at `data`. */
 static void decode_motives(struct leader_history *c, const uint8_t *data, struct cursor rest)
 {
     const uint8_t *motives = cursor_bytes(&rest, c->count);
@@ -471,7 +476,7 @@ bool leader_history_decode(struct leader_history *c, const struct uuid *cluster,
         change.leader = cursor_u32(&changes);
         change.previous = cursor_u32(&changes);
         change.cause = cursor_u8(&changes);
-        if (change.cause >= LEADER_HISTORY_CAUSES) { /* of a later version */
+        if (change.cause >= LEADER_HISTORY_CAUSES) { /* written by a later version */
             *c = (struct leader_history){0};
             return false;
         }

@@ -12,9 +12,9 @@
 
 enum {
     LEADER_HISTORY_MAX = 256,           /* a further change replaces the oldest one */
-    LEADER_HISTORY_FILE_MAX = 16 << 10, /* bytes of its encoding */
+    LEADER_HISTORY_FILE_MAX = 16 << 10, /* maximum size of the encoded history */
     LEADER_HISTORY_LEAVE_MS =
-        3000, /* a disconnection this soon after a hand-over is noted with it */
+        3000, /* a disconnection this soon after a handover is recorded with it */
 };
 #define LEADER_HISTORY_NO_GAP UINT64_MAX
 
@@ -47,83 +47,91 @@ enum leader_history_cause {
 };
 
 struct leader_history_change {
-    uint64_t at_ms; /* wall clock */
-    uint64_t
-        gap_ms; /* how long this node had no leader before this one, or LEADER_HISTORY_NO_GAP */
+    uint64_t at_ms;  /* wall clock */
+    uint64_t gap_ms; /* time without a leader before this one, or LEADER_HISTORY_NO_GAP */
     raft_term term;
-    raft_id leader;   /* from then on; 0: none is known */
-    raft_id previous; /* the last leader that was known before; 0: none */
+    raft_id leader;   /* the leader from then on; 0 if none is known */
+    raft_id previous; /* the last known leader before the change; 0 if none */
     enum leader_history_cause cause;
-    enum handover_motive motive;             /* of a hand-over */
-    uint32_t subject;                        /* as in the offer, until the name is found */
-    char application[APPLICATION_NAME_SIZE]; /* of that motive; "": no name is known */
+    enum handover_motive motive; /* why the leader handed over */
+    uint32_t subject;            /* hash of the application's name, until the name is found */
+    /* the application that `motive` is about; "" if unknown */
+    char application[APPLICATION_NAME_SIZE];
 };
 
 struct leader_history_offer { /* the leader of `term` has asked for the election of `to` */
     raft_term term;
     raft_id to;
     enum handover_motive motive;
-    uint32_t subject; /* leader_history_hash() of the application that it is for */
+    uint32_t subject; /* leader_history_hash() of the application that caused the offer */
 };
 
-struct leader_history_facts { /* at the end of a turn */
+struct leader_history_facts { /* what the node observes at the end of a turn */
     mono_ms now;
     uint64_t wall_ms;
-    uint32_t timeout_ms; /* T */
+    uint32_t timeout_ms; /* the election timeout */
     raft_id self;
     raft_id leader; /* as in struct node_public */
     raft_term term;
-    mono_ms heard;                     /* the last message of another leader */
-    struct leader_history_offer offer; /* the last one that this node has seen */
+    mono_ms heard;                     /* time of the last message from another leader */
+    struct leader_history_offer offer; /* the last offer that this node has seen */
     mono_ms late_ms;                   /* how long after its deadline the turn began */
     bool is_stopping, is_removed;
     bool has_voted;    /* in this term, and in this process */
     bool is_formation; /* this process has founded the cluster, and this is its first leader */
     bool has_expired;  /* this node is the leader, without a lease */
     bool lacks_quorum;
-    /* Without a break since `heard`, to the node that leader_history_subject() names. */
+    /* The link to the node that leader_history_subject() returns has been up ever since `heard`. */
     bool is_linked;
-    bool is_gone;        /* a hint says so of that node */
-    enum peer_disk disk; /* of that node */
+    bool is_gone;        /* a hint says that this subject node is down */
+    enum peer_disk disk; /* the disk of the subject node */
 };
 
 struct leader_history {
     struct leader_history_change ring[LEADER_HISTORY_MAX];
     uint32_t first, count;
-    uint64_t edits;     /* grows whenever the changes differ */
-    raft_id leader;     /* the last one that was known, */
-    raft_term term;     /* its term, */
-    mono_ms led_at;     /* and its last sign of life; 0: this node was absent since */
-    mono_ms seen_at;    /* the last turn; 0: none yet */
+    uint64_t edits;     /* grows whenever the history changes */
+    raft_id leader;     /* the last known leader */
+    raft_term term;     /* the term of that leader */
+    mono_ms led_at;     /* its last sign of life; 0 if this node was absent since then */
+    mono_ms seen_at;    /* time of the last turn; 0 before the first */
     mono_ms changed_at; /* when the last leader, loss or absence was noticed */
     raft_term offered;  /* the last term that ended with an offer */
 };
 
-/* The node whose link and disk the next facts describe, if they have this time and leader. */
+/* Returns the node whose link and disk the caller has to describe in the next struct
+ * leader_history_facts, given the time and leader of those facts. */
 raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft_id leader);
 void leader_history_note(struct leader_history *c,
-                         const struct leader_history_facts *f);       /* after each turn */
-void leader_history_stop(struct leader_history *c, uint64_t wall_ms); /* after the last turn */
+                         /* Records any change of leadership that the facts show. Call it after each
+                          * turn. */
+                         const struct leader_history_facts *f);
+/* Records in the history that this node has stopped. Call it after the last turn. */
+void leader_history_stop(struct leader_history *c, uint64_t wall_ms);
 
-/* Returns the hash by which an offer names an application; 0 for "". */
+/* Returns the hash by which a handover offer identifies an application, or 0 for "". */
 uint32_t leader_history_hash(const char *name);
-/* After each turn, because a member may learn a name only from the report of the new leader. */
+/* Replaces the application hashes in recent changes with names from the table. Call it after each
+ * turn, because a member may learn a name only from the new leader's report. */
 void leader_history_find_names(struct leader_history *c, const struct application_table *t);
 
-/* By number below `count`, the oldest first. */
+/* Returns a change by its number, which is below `count`. Number 0 is the oldest change. */
 const struct leader_history_change *leader_history_get(const struct leader_history *c,
                                                        uint32_t number);
-const char *leader_history_word(const struct leader_history_change *change);   /* for programs */
-const char *leader_history_motive(const struct leader_history_change *change); /* NULL: none */
-/* `name` is that of the previous leader; "": not known. */
+/* Returns the machine-readable word for the cause of a change. */
+const char *leader_history_word(const struct leader_history_change *change);
+/* Returns the machine-readable word for the reason of a handover, or NULL if there is none. */
+const char *leader_history_motive(const struct leader_history_change *change);
+/* Appends a sentence that explains a change. `previous` is the name of the previous leader, or ""
+ * if it is unknown. */
 void leader_history_put_reason(const struct leader_history_change *change, const char *previous,
                                struct buf *out);
 
-/* Appends the history as the bytes of its memo. */
+/* Appends the history in the format of its cache file. */
 void leader_history_encode(const struct leader_history *c, const struct uuid *cluster,
                            struct buf *out);
-/* Into an empty history. Bytes after the encoding are ignored. False: the bytes are damaged, or
- * of another cluster or format; the history stays empty. */
+/* Decodes a cache file into an empty history, and ignores bytes after the encoding. Returns false
+ * and leaves the history empty if the bytes are damaged, or belong to another cluster or format. */
 bool leader_history_decode(struct leader_history *c, const struct uuid *cluster, const void *data,
                            size_t size);
 

@@ -1,12 +1,13 @@
 /* The leader's report on all members, which every node shows.
  *
- * A follower asks the leader once per election timeout or as the services require, and once per turn if clients wait for a
- * fresh report. A question or its answer can be lost with a link, so a client's question is
- * repeated until its deadline. Any answer to a question since then is fresh.
+ * A follower asks the leader once per election timeout or as often as the services require, and
+ * once per turn if clients wait for a fresh report. A request or its answer can be lost with a
+ * link, so a request for a client is repeated until the client's deadline. The answer to any of
+ * these requests is fresh.
  *
- * A report is dropped when the leader or its term changes, when a client's question stays
- * unanswered, or after TOLD_TIMEOUTS election timeouts: no numbers are better than outdated
- * ones. */
+ * A report is dropped when the leader or its term changes, when a request for a client stays
+ * unanswered, or after TOLD_TIMEOUTS election timeouts, because outdated numbers are worse than
+ * none. */
 #include <stdio.h>
 
 #include "base/crc.h"
@@ -87,7 +88,7 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
     hosts_turn(n);
     const struct raft_view view = view_of(n);
     if (view.state == RAFT_LEADER) {
-        (void)link_reports_own(n, NULL); /* for its own row */
+        (void)link_reports_own(n, NULL); /* for the leader's own entry */
     }
     struct peer_progress *p = mem_zalloc(sizeof *p);
     p->seq = ask->seq;
@@ -102,7 +103,7 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
     return p;
 }
 
-/* ---- The asker's side ---- */
+/* ---- The follower's side ---- */
 
 /* Answers a client that has waited for a fresh report. */
 static void answer(struct node *n, uint64_t token, int code)
@@ -116,7 +117,7 @@ static void answer(struct node *n, uint64_t token, int code)
     }
 }
 
-/* Returns the leader to ask; 0: none is known. */
+/* Returns the current leader, which may be this node, or 0 if none is known. */
 static raft_id leader_now(const struct node *n, const struct raft_view *view)
 {
     return view->state == RAFT_LEADER ? n->config.raft.id : self_known_leader(n, n->now);
@@ -128,9 +129,10 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
     const struct raft_view view = view_of(n);
 
     if (p->seq <= n->report.start || p->seq > n->report.round) {
-        return; /* for an earlier process */
+        return; /* the answer is for an earlier process */
     }
-    /* A leader's report may arrive after its hand-over to this node. Its times still hold. */
+    /* A leader's report may arrive after its handover to this node. The start times in it are still
+     * valid. */
     if (p->term == n->offer.term && p->term + 1 == view.term) {
         onsets_take(&n->findings.onsets, p->problems.onsets, n->now, true);
     }
@@ -166,7 +168,7 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
     n->report.count = kept;
 }
 
-/* Answers each client that waits, with the same code. */
+/* Answers all clients that wait for a report, with the same code. */
 static void answer_all(struct node *n, int code)
 {
     for (uint32_t i = 0; i < n->report.count; i++) {
@@ -191,7 +193,8 @@ static void expire(struct node *n)
     n->report.count = kept;
 }
 
-/* Should this follower ask for the report although no client waits? */
+/* Returns true if this follower should ask for the leader's report although no client is
+ * waiting. */
 static bool refresh_is_due(const struct node *n, raft_id leader, raft_term term)
 {
     return n->report.refreshed_by != leader || n->report.refreshed_term != term ||
@@ -199,8 +202,8 @@ static bool refresh_is_due(const struct node *n, raft_id leader, raft_term term)
            n->now >= n->report.refresh_at;
 }
 
-/* Sends this member's row, and asks for the report if that is due. One question serves all clients.
- * */
+/* Asks the leader for its report if that is due, and sends this member's own state with the
+ * request. One request serves all waiting clients. */
 static void ask(struct node *n, raft_id leader, raft_term term)
 {
     bool wanted = refresh_is_due(n, leader, term);
@@ -271,7 +274,8 @@ void report_lost(struct node *n, raft_id peer)
     }
 }
 
-/* Returns when this follower asks for the report next; UINT64_MAX: it has no link to a leader. */
+/* Returns when this follower next asks for the leader's report, or UINT64_MAX if it has no link to
+ * a leader. */
 static mono_ms refresh_deadline(const struct node *n)
 {
     const struct raft_view view = view_of(n);
@@ -310,8 +314,8 @@ const struct peer_progress *report_told(const struct node *n, mono_ms now)
     return good ? &n->report.told : NULL;
 }
 
-/* Gives the progress of a member, as the leader knows it. False: there is no recent report on it.
- * */
+/* Gets a member's replication progress as the leader knows it. Returns false if there is no recent
+ * report on the member. */
 bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_view *out)
 {
     const struct raft_view view = view_of(n);

@@ -10,8 +10,9 @@ struct node;
 struct node_ask_slot { /* a client that waits for a fresh report */
     uint64_t token;
     mono_ms deadline;
-    raft_id asked; /* the leader that was asked; 0: none yet */
-    /* seq of the first question to it. The answer to this question or a later one is fresh */
+    raft_id asked; /* the leader that was asked; 0 if none yet */
+    /* seq of the first request to that leader. The answer to it, or to a later request, is
+     * fresh. */
     uint64_t round;
     mono_ms retry_at; /* when to ask again */
 };
@@ -19,33 +20,44 @@ struct node_ask_slot { /* a client that waits for a fresh report */
 struct leader_report {
     struct node_ask_slot *asks;
     uint32_t count, capacity;
-    uint64_t start;            /* random: the questions of this process have a higher seq */
-    uint64_t round;            /* seq of the last question */
+    uint64_t start;            /* random; the requests of this process have a higher seq */
+    uint64_t round;            /* seq of the last request */
     struct peer_progress told; /* the last report */
-    raft_id told_by;           /* 0: there is no report, or it is outdated */
+    raft_id told_by;           /* its sender; 0 if there is no report, or it is outdated */
     mono_ms told_at;
-    /* the leader of this term that was last asked without a client's request */
+    /* The leader, term and membership at the time of the last request for a report. */
     raft_id refreshed_by;
     raft_term refreshed_term;
     raft_index refreshed_membership;
-    mono_ms refresh_at; /* when to ask it again */
+    mono_ms refresh_at; /* when to ask the leader again */
 };
 
-void report_init(struct node *n); /* chooses where the numbers of this process's questions begin */
-/* Takes what a follower tells with its question, and queues the report for it. Returns that report, which the caller may
- * complete; NULL: the sender is no member. */
+/* Chooses the random sequence number at which this process starts its requests for the leader's
+ * report. */
+void report_init(struct node *n);
+/* Handles a follower's request for the leader's report: stores what the follower sent, and queues
+ * the report for it. Returns the queued report, which the caller may complete, or NULL if the
+ * sender is not a member. */
 struct peer_progress *report_on_ask(struct node *n, raft_id from,
                                     const struct peer_progress_ask *ask);
-/* Keeps the leader's report, and answers the clients for which it is fresh. */
+/* Stores a report from the leader, and answers the waiting clients for which it is fresh enough. */
 void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p);
-void report_turn(struct node *n); /* asks the leader if that is due, and ends overdue requests */
-void report_has_news(struct node *n); /* the leader is told at once */
+/* Asks the leader for its report if that is due, and fails client requests that are overdue. */
+void report_turn(struct node *n);
+/* Makes the next request to the leader due now, so that the leader learns of local changes at
+ * once. */
+void report_has_news(struct node *n);
 void report_lost(struct node *n,
-                 raft_id peer); /* a link has ended, so questions on it are repeated */
-bool report_cancel(struct node *n, uint64_t token); /* false: that client does not wait */
-void report_free(struct node *n);                   /* frees the list of waiting clients */
-mono_ms report_deadline(const struct node *n);      /* of the next question or timeout */
-/* The last report, if it is from the current leader and recent; else NULL. */
+                 /* Handles the loss of the link to `peer`: requests for a report that were sent on
+                  * it are repeated. */
+                 raft_id peer);
+/* Cancels a client's wait for a fresh report. Returns false if no client with this token is
+ * waiting. */
+bool report_cancel(struct node *n, uint64_t token);
+void report_free(struct node *n); /* Frees the list of clients that wait for a report. */
+/* Returns when the next request for a report is due, or a waiting client times out. */
+mono_ms report_deadline(const struct node *n);
+/* Returns the last report if it is recent and from the current leader, and NULL otherwise. */
 const struct peer_progress *report_told(const struct node *n, mono_ms now);
 
 #endif

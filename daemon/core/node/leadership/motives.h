@@ -1,5 +1,6 @@
-/* motives.h - when a leader hands over without a request: for disk space, by the order of placement.h,
- * or for links. Each motive only names the voters that would be better. core/raft/successor.h chooses among them. */
+/* motives.h - decides when a leader hands over without a request: because of its disk, by the
+ * placement rules (placement.h), or because of missing links. Each reason only names the voters
+ * that would be better, and core/raft/successor.h chooses among them. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_MOTIVES_H
 #define RAFTD_CORE_NODE_LEADERSHIP_MOTIVES_H
 
@@ -7,43 +8,45 @@
 
 struct node;
 
-struct motive_pause { /* it doubles while the hand-overs for one motive do not help */
+struct motive_pause { /* a back-off that doubles while handovers for one reason do not help */
     mono_ms until;
     uint32_t doublings;
 };
 
 struct motives {
-    mono_ms space_retry_at;          /* a hand-over for lack of disk space may begin at this time */
-    struct motive_pause application; /* after a hand-over that has failed */
-    mono_ms moves_until;    /* the moves for applications have used up the time until then */
-    raft_term drawn_in;     /* the order has chosen this node to lead this term, */
-    raft_term preferred_in; /* and has done so for its priority */
-    mono_ms committed_at;   /* this leader has committed its first entry then */
+    mono_ms space_retry_at;          /* earliest time of the next handover for disk space */
+    struct motive_pause application; /* back-off after a failed handover */
+    mono_ms moves_until;    /* rate limit: the moves for applications are paid for until then */
+    raft_term drawn_in;     /* the term for which the placement chose this node as leader */
+    raft_term preferred_in; /* the same term, if it was chosen for its priority */
+    mono_ms committed_at;   /* when this leader committed its first entry */
     struct {
-        uint32_t moves; /* in a row without a loss on the leader, */
-        raft_term term; /* up to this node's leadership in this term */
+        uint32_t moves; /* consecutive moves without a loss on the leader */
+        raft_term term; /* the term of this node's leadership that `moves` leads up to */
     } brake;
-    raft_term undrained_in; /* the last term in which it has led while it was not drained */
+    raft_term undrained_in; /* the last term that this node led while it was not drained */
     struct {
-        raft_id id;     /* it has handed over to this node on request, or to stop; 0: none has */
-        raft_term term; /* of this node's leadership */
+        raft_id id;     /* handed over to this node on request or to stop; 0 if none */
+        raft_term term; /* the term in which this node took over */
     } predecessor;
     struct {
-        raft_id member; /* another voter reaches it, and this leader does not; 0: none */
+        raft_id member; /* reached by another voter, but not by this leader; 0 if none */
         mono_ms since, look_at;
         struct motive_pause pause;
     } links;
 };
 
-/* Notes why a TimeoutNow has asked this node to lead. */
+/* Records why a TimeoutNow message has asked this node to lead. */
 void motives_note_offer(struct node *n, const struct raft_msg *m);
-/* Notes the end of a hand-over. After a failure, the next move by the order has to wait. */
+/* Handles the end of a handover. After a failure, the next move by the placement rules has to
+ * wait. */
 void motives_handed_over(struct node *n, const struct handover_end *end);
-/* Begins a hand-over if this leader has a motive for one. */
+/* Begins a handover if this leader has a reason for one. */
 void motives_turn(struct node *n);
 /* Adds this leader's verdict on each member to its report, which may be NULL. */
 void motives_add_verdicts(const struct node *n, struct peer_progress *report);
-/* Will a voter with disk space lead soon? Then a write that needs space can wait. */
+/* Returns true if a voter with free disk space is likely to lead soon, so that a write that needs
+ * space can wait for it. */
 bool motives_find_space(const struct node *n);
 mono_ms motives_deadline(const struct node *n);
 

@@ -18,8 +18,8 @@ struct name_user {
 };
 
 struct name_users {
-    struct name_user counted; /* its instances count, or were the last ones that did */
-    struct name_user owner;   /* it gets the name back if it returns before `owned_until` */
+    struct name_user counted; /* the user whose instances count, or counted last */
+    struct name_user owner;   /* gets the name back if it returns before `owned_until` */
     mono_ms owned_until;
     struct name_user other; /* the last user whose instance was ignored */
     uint32_t ignored;       /* the number of connected instances that do not count */
@@ -27,17 +27,19 @@ struct name_users {
 
 enum name_admission {
     NAME_JOINED,     /* the instance counts, together with those that have counted so far */
-    NAME_TAKEN_OVER, /* it counts, and those no longer do */
-    NAME_REFUSED,    /* it does not count for as long as it stays connected */
+    NAME_TAKEN_OVER, /* the instance counts, and the earlier ones no longer do */
+    NAME_REFUSED,    /* the instance does not count for as long as it stays connected */
 };
 
-/* Decides on a new instance. `instances` is the number of those that count now. The caller decrements
- * `ignored` when an instance that does not count ends. */
+/* Decides whether a new instance counts for its application name. `instances` is the number of
+ * instances that count now. The caller decrements `ignored` when an instance that does not count
+ * ends. */
 enum name_admission name_users_admit(struct name_users *u, const struct application *app,
                                      uint32_t instances, mono_ms now);
-/* Returns true if the instances that count are not those of the owner, which is away. */
+/* Returns true if another user's instances count for the name while its owner is away. */
 bool name_users_is_borrowed(const struct name_users *u, mono_ms now);
-/* Records that the last instance that counted has ended. */
+/* Records that the last instance that counted for a name has ended. The owner keeps the name for
+ * APPLICATION_MEMORY_MS. */
 void name_users_release(struct name_users *u, mono_ms now);
 /* Appends the detail of the problem application_name_shared, which names both users. */
 void name_users_describe(const struct name_users *u, const char *name, struct buf *out);

@@ -1,48 +1,52 @@
-/* placement.h - one order that decides where the leadership goes.
+/* placement.h - the rules that decide which member should lead, given its applications and
+ * priority.
  *
- * Each member has a *worth* for the applications, and a move has to raise it. One brake slows down
- * the rounds that remain. docs/design/applications.md has the reasons.
+ * Each member has a *score* for the applications, and a move has to raise it. A back-off slows down
+ * any cycles of moves that remain possible. docs/design/applications.md has the reasons.
  *
- * Pure: a table with a leader in, a verdict out. Threads: any. Ownership: plain data. */
+ * Pure: the input is a table with a leader, and the output is a verdict. Threads: any. Ownership:
+ * plain data. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_PLACEMENT_H
 #define RAFTD_CORE_NODE_LEADERSHIP_PLACEMENT_H
 
 #include "core/node/leadership/table.h"
 #include "core/raft/successor.h"
 
-enum { PLACEMENT_STAY_MS_MAX = 60000 }; /* between two tries */
+enum { PLACEMENT_STAY_MS_MAX = 60000 }; /* longest pause between two tries */
 
 struct placement_facts {
-    /* Of the leader: */
+    /* About the leader: */
     mono_ms led_ms;
-    uint32_t moves;   /* in a row, without a loss on the leader. The brake counts these */
-    bool was_drawn;   /* the order has given it the leadership */
-    bool is_passing;  /* it has the priority 0, and has made no claim yet */
-    mono_ms retry_ms; /* until it may try again after a hand-over that has failed */
-    mono_ms pace_ms;  /* until it may move for an application without rights */
-    /* Of the voter: */
+    uint32_t moves;   /* consecutive moves without a loss on the leader, for the back-off */
+    bool was_drawn;   /* the placement rules gave it the leadership */
+    bool is_passing;  /* it has priority 0, and has given out no claim yet */
+    mono_ms retry_ms; /* time until it may retry after a failed handover */
+    mono_ms pace_ms;  /* time until it may move for an unprivileged application */
+    /* About the voter: */
     enum voter_verdict obstacle; /* takeover_obstacle() of the member itself */
-    uint32_t vetoes;             /* a bit for each such `enum voter_verdict` that is true of it */
-    mono_ms steady_ms;           /* for so long, the voter has answered and could write */
+    uint32_t vetoes;             /* one bit for each vetoing `enum voter_verdict` that applies */
+    mono_ms steady_ms;           /* how long the voter has answered and been able to write */
 };
 
 struct placement {
     enum voter_verdict verdict;
-    const struct table_column *application; /* that the verdict is about; may be NULL */
-    mono_ms wait_ms;                        /* until the verdict ends by itself; 0: not known */
-    enum handover_motive motive;            /* of the move that the voter would be worth */
-    uint64_t worth;                         /* of the voter */
+    const struct table_column *application; /* the subject of the verdict; may be NULL */
+    mono_ms wait_ms;                        /* time until the verdict expires; 0 if unknown */
+    enum handover_motive motive;            /* the reason for a move to this voter */
+    uint64_t worth;                         /* the voter's score */
 };
 
-/* Says why the leadership goes to that member of the table, or does not. */
+/* Decides whether the leadership should move to the member at this index of the table, and returns
+ * the verdict with its reason. */
 struct placement placement_judge(const struct application_table *t, uint32_t member,
                                  const struct placement_facts *f);
-/* Returns an application of the leader that a needless move to that member would stop; NULL: none. */
+/* Returns an application of the leader that an optional move to `member` would stop, or NULL if
+ * there is none. */
 const struct table_column *placement_lacking(const struct application_table *t, uint32_t member,
                                              bool with_strays);
-/* Has the leader had an application lately? Its successor then needs one, too. */
+/* Returns true if the leader has recently had an application. Its successor then needs one, too. */
 bool placement_had_one(const struct application_table *t);
-/* Says what that member would offer as the successor in any hand-over. */
+/* Returns the facts by which a member is ranked as the successor in any handover. */
 struct successor_host placement_offer(const struct application_table *t, uint32_t member);
 
 #endif

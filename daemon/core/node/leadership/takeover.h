@@ -17,7 +17,7 @@ struct takeover_facts {
     bool is_full;
     /* About its instance of the application: */
     bool lacks_instance;
-    bool lacks_privileges; /* the leader's instance has a privileged user, and this one has not */
+    bool lacks_privileges; /* the leader's instance is privileged, and this one is not */
     bool has_failed;       /* recently, or at its last start and without a repair since then */
 };
 
