@@ -42,8 +42,8 @@ static struct blob *delete_if(const struct contest *c, struct state_compare comp
     return state_txn_of(&compare, &delete);
 }
 
-/* A key without its lease has left the line. With its old create revision, it would return ahead of
- * the holder. */
+/* Returns a transaction that deletes the candidate's key if the key has lost its lease. Such a key
+ * has left the queue, and with its old create revision it would return ahead of the holder. */
 static struct blob *delete_if_detached(const struct contest *c)
 {
     struct state_compare is_detached = compare_of(&c->own, STATE_COMPARE_LEASE, c->lease);
@@ -161,7 +161,7 @@ struct blob *contest_resign(const struct contest *c)
     return delete_if(c, compare_of(&c->own, STATE_COMPARE_LEASE, c->lease));
 }
 
-/* ---- The line ---- */
+/* ---- The queue ---- */
 
 bool contest_own_key(const struct contest *c, const struct state *state, struct state_kv *out)
 {
@@ -215,7 +215,8 @@ int contest_holder(const struct contest *c, const struct state *state, uint64_t 
                                : first_key(c, state, revision, out);
 }
 
-/* A key that was deleted and put again is at the end of the line. */
+/* Returns true if the key still has its place in the queue, and gets it in `kv`. A key that was
+ * deleted and put again has lost its place. */
 static bool is_in_line(const struct contest_key *key, const struct state *state,
                        struct state_kv *kv)
 {
@@ -223,7 +224,8 @@ static bool is_in_line(const struct contest_key *key, const struct state *state,
            kv->create_revision == key->fence;
 }
 
-/* The contestant before it, so that the key ahead changes rarely. Without one, the holder. */
+/* Gets the key to wait for: the candidate directly ahead, because that one changes rarely, or else
+ * the holder. Returns 0 or an error of contest_holder(). */
 static int find_ahead(const struct contest *c, const struct state *state, struct state_kv *out)
 {
     return state_ahead(state, c->own.bytes, c->own.size, out) ? 0

@@ -9,13 +9,14 @@
 
 #include "core/state/state.h"
 
-/* It fails with -RD_ECONFLICT if this key has left the line. */
+/* Returns the transaction that evicts a lock's holder. It fails with -RD_ECONFLICT if the holder's
+ * key has left the queue. */
 struct blob *eviction_txn(const struct state_kv *holder);
 
-/* For `recover` and `restore`: prepares a state whose later entries are lost, and gives it this
- * revision, which is above its own. Any contestant may have released its lock or won it since. So
- * all of them are evicted. Their keys stay, and block the lock until each has stopped. No watch is
- * open. `rows` may be NULL. */
+/* Prepares a state whose later entries are lost, for `recover` and `restore`, and raises its
+ * revision to `revision`. All lock candidates are evicted, because any of them may have released or
+ * won its lock in the lost entries. Their keys stay, and block the lock until each has stopped. No
+ * watch may be open. `rows` may be NULL. */
 void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *rows);
 
 #endif

@@ -43,7 +43,8 @@ struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason)
     return lock_end_txn_with_facts(revoke, reason, &(struct instance_facts){0});
 }
 
-/* Finds the compare that carries the reason. It borrows from the command. False: there is none. */
+/* Finds the compare that carries the reason for a holder's end. `out` borrows from the command.
+ * Returns false if there is none. */
 static bool find_compare(const struct state_command *command, struct state_compare *out)
 {
     struct state_txn txn;
@@ -55,7 +56,8 @@ static bool find_compare(const struct state_command *command, struct state_compa
     return own_is_key(out->key, out->key_size) && out->relation == STATE_NOT_EQUAL;
 }
 
-/* Only the leader writes an entry without a request id. */
+/* Returns why a holder left, according to a log entry. An entry without a request id is an expiry,
+ * because only the leader writes such entries. */
 enum lock_end lock_end_of(const struct state_command *command)
 {
     struct state_compare says;

@@ -1,8 +1,8 @@
-/* lock_end.h - why a holder has left. Only waiting times depend on it.
+/* lock_end.h - why the holder of a lock has left. Only waiting times depend on the reason.
  *
- * A revocation carries the reason as a compare that always holds. So each node learns it from the
- * entry, and nothing is stored. The key of that compare does not exist, and its end carries the facts
- * of a holder that has failed. Threads: any. */
+ * A revocation carries the reason in a compare that is always true, so each node learns it from the
+ * log entry and nothing is stored. The key of that compare does not exist. If the holder has
+ * failed, its facts are appended to that key. Threads: any. */
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_END_H
 #define RAFTD_CORE_NODE_LOCKS_LOCK_END_H
 
@@ -14,27 +14,31 @@ enum lock_end {
     LOCK_END_RELEASED,
     LOCK_END_DIED,
     LOCK_END_CHECK_FAILED,
-    LOCK_END_STOPPED, /* released, because the client was told to stop */
-    LOCK_END_EXPIRED, /* a client cannot give this one and the next two */
+    LOCK_END_STOPPED, /* released, because the client was asked to stop */
+    LOCK_END_EXPIRED, /* a client cannot give this reason or the next two */
     LOCK_END_MOVED,
     LOCK_END_EVICTED,
-    LOCK_END_ADDRESS_TAKEN = 9, /* lock_history.h has the numbers before it */
+    LOCK_END_ADDRESS_TAKEN = 9, /* lock_history.h defines the two numbers before it */
     LOCK_END_ATTACH_TIMEOUT,
-    LOCK_END_KILLED, /* as STOPPED, after SIGKILL. The history keeps that as a flag, not as a cause */
+    LOCK_END_KILLED, /* STOPPED after SIGKILL; the history keeps that as a flag */
 };
 
-/* The reason that a client means by this number. */
+/* Converts a reason number from a client to the enum. A number that a client may not give becomes
+ * LOCK_END_RELEASED. */
 enum lock_end lock_end_given(uint64_t number);
 
-/* The transaction of a revocation. The caller gets one reference. */
+/* Returns a transaction that revokes a holder's lease and carries the reason. The caller gets one
+ * reference. */
 struct blob *lock_end_txn(const struct state_op *revoke, enum lock_end reason);
-/* The same for a holder that has reported these facts. They are kept if they explain a failure. */
+/* Like lock_end_txn(), but also carries the facts that the holder has reported, if they explain a
+ * failure. */
 struct blob *lock_end_txn_with_facts(const struct state_op *revoke, enum lock_end reason,
                                      const struct instance_facts *facts);
-/* Returns the facts that an entry carries. They are empty if it has none. */
+/* Returns the facts about a failed holder that a log entry carries. They are empty if it has
+ * none. */
 struct instance_facts lock_end_facts(const struct state_command *command);
-/* What an entry says. MOVED and EVICTED are known from the marks of the lease
- * (core/state/own.h). */
+/* Returns why a holder left, according to the log entry that ended it. Never returns MOVED or
+ * EVICTED, which are known only from the flags of the lease (core/state/own.h). */
 enum lock_end lock_end_of(const struct state_command *command);
 
 #endif

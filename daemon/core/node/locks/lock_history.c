@@ -122,7 +122,8 @@ static void drop_log(struct lock_history *h, struct lock_record *r)
     drop_if_unused(h, r);
 }
 
-/* Logs with a greater claim than this one stay, whatever they are worth. */
+/* Returns the threshold of lock_verdict_claim() above which a log is kept regardless of its score.
+ * At most LOCK_HISTORY_LATEST logs are above it, including a new log with `new_claim`. */
 static uint64_t highest_void_claim(const struct lock_history *h, uint64_t new_claim)
 {
     uint64_t best[LOCK_HISTORY_LATEST + 1] = {new_claim}; /* the greatest first */
@@ -137,7 +138,8 @@ static uint64_t highest_void_claim(const struct lock_history *h, uint64_t new_cl
     return best[LOCK_HISTORY_LATEST];
 }
 
-/* False: all logs are worth as much or more, and this one has no claim to a place. */
+/* Makes space for the new log of `r`, if necessary by dropping the log with the lowest score.
+ * Returns false if no log has a lower score and `r` does not qualify for a reserved slot. */
 static bool make_room(struct lock_history *h, const struct lock_record *r, uint64_t now_ms)
 {
     uint64_t worth = lock_verdict_worth(r, now_ms), claim = lock_verdict_claim(r);
@@ -187,12 +189,13 @@ bool lock_history_restore(struct lock_history *h, const struct lock_record *reco
 
 struct event {
     const struct state *state;
-    const struct state_command *command; /* NULL: the entries were not seen */
+    const struct state_command *command; /* NULL if the entries were not seen */
     uint64_t at_ms;
-    uint64_t seen_ms; /* 0: the entry is not new */
+    uint64_t seen_ms; /* 0 if the entry is not new */
 };
 
-/* The cut does not split a character of UTF-8. */
+/* Returns the size of the public part of a holder's value, at most LOCK_HISTORY_VALUE_MAX. The cut
+ * does not split a UTF-8 character. */
 size_t lock_history_cut(const struct state_kv *kv)
 {
     const size_t public_size = password_offset(kv->value, kv->value_size);
@@ -216,7 +219,8 @@ static void set_value(struct lock_change *change, const struct state_kv *holder)
     }
 }
 
-/* The marks of a lease end with it, in the same entry. */
+/* Returns true if a lease has this flag, or had it until the current entry. The flags of a lease
+ * are deleted in the same entry as the lease. */
 static bool was_marked(const struct state *state, enum own_mark mark, uint64_t lease)
 {
     struct own_key memory;
@@ -257,7 +261,7 @@ static void append(struct lock_log *log, const struct lock_change *change)
     struct lock_change *last = log->count ? &log->changes[log->count - 1] : NULL;
 
     if (last && last->cause == LOCK_CAUSE_UNSEEN && last->at_ms > change->at_ms) {
-        last->at_ms = change->at_ms; /* a better bound */
+        last->at_ms = change->at_ms; /* a tighter upper bound */
     }
     if (last && log->count == LOCK_HISTORY_CHANGES) {
         mem_free(log->changes[0].failure);
@@ -325,8 +329,9 @@ static bool is_run_once(const struct state *state, const struct lock_record *r)
            runs_find(state, r->name, r->name_size).revision != 0;
 }
 
-/* A client that yields runs only after a renewal as the holder, so its lease then lasts for a whole
- * TTL. A tenth is left for a renewal that was under way. */
+/* Returns true if the holder between the changes `begin` and `end` expired without ever running. A
+ * client that yields runs only after a renewal as the holder, so its lease would have lasted a
+ * whole TTL. A tenth of the TTL is allowed for a renewal that was under way. */
 static bool has_never_run(const struct lock_record *r, const struct lock_change *begin,
                           const struct lock_change *end)
 {
@@ -390,7 +395,8 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
     r->log->failures += e->seen_ms && lock_verdict_is_failure(&change);
 }
 
-/* A new log is on trial: it stays only if it finds room. */
+/* Finishes an update of a record's log. A log that is new (`had_log` is false) is dropped again
+ * unless make_room() finds space for it. */
 static void settle(struct lock_history *h, struct lock_record *r, bool had_log, uint64_t now_ms)
 {
     uint64_t worth = lock_verdict_worth(r, now_ms);
@@ -432,8 +438,9 @@ static void review(struct lock_history *h, const struct event *e, const uint8_t 
 
 /* ---- Locks that are forgotten ---- */
 
-/* A lock that was taken again has a later fence. A client may also have entered just before the
- * record was written. */
+/* Returns true if `raftctl forget` has covered this lock, and it was not used since. A lock that
+ * was taken again has a later fencing token. A client may also have joined the queue just before
+ * the record of forgotten locks was written. */
 static bool is_forgotten(const struct lock_record *r, const struct state *state)
 {
     const uint64_t revision = forgotten_at(state, cursor_over(r->name, r->name_size));
@@ -507,7 +514,8 @@ static void continue_search(struct lock_history *h, const struct event *e)
     }
 }
 
-/* May the lock have a holder that the search has not found yet? */
+/* Returns true if the lock may have a holder that the search through the state has not found
+ * yet. */
 static bool awaits_search(const struct lock_history *h, struct cursor name)
 {
     if (!h->search.is_on ||
@@ -518,7 +526,8 @@ static bool awaits_search(const struct lock_history *h, struct cursor name)
     return !r || !r->fence;
 }
 
-/* A review may free any record that is free. So only a held one can be the next. */
+/* Returns the first record from `r` on whose lock is held, or NULL. review() may free the record of
+ * any free lock, so only a held one is safe as the next record of an iteration. */
 static struct lock_record *first_held(struct lock_record *r)
 {
     while (r && !r->fence) {

@@ -1,12 +1,13 @@
 /* lock_history.h - the holders of locks, as one node saw them change.
  *
- * It is for people, for the delay of a preferred member, and for the time that an address has to
- * arrive. Each held lock has a record, which says since when it is held. At most
- * LOCK_HISTORY_NAMES records also have a log of their changes, and stay when their lock is free.
- * docs/design/holders.md has the reasons for the rules.
+ * The history is shown to people. It also determines the delay of a preferred member, and the time
+ * that an address has to arrive. Each held lock has a record, which says since when it is held. At
+ * most LOCK_HISTORY_NAMES records also have a log of their changes, and stay when their lock is
+ * free. docs/design/holders.md has the reasons for the rules.
  *
- * Times are on the wall clock, but ages do not change when that clock is set. Threads: that of the state. Ownership: all zeros is an empty
- * history. Records are borrowed until the next call that changes it. */
+ * Times are on the wall clock, but ages do not change when that clock is set. Threads: that of the
+ * state. Ownership: all zeros is an empty history. Records are borrowed until the next call that
+ * changes the history. */
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_H
 #define RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_H
 
@@ -18,8 +19,8 @@
 
 enum {
     LOCK_HISTORY_NAMES = 256,
-    LOCK_HISTORY_LATEST = 16,        /* of those, for the locks that lost a holder last */
-    LOCK_HISTORY_CHANGES = 128,      /* of one lock; a further change replaces the oldest one */
+    LOCK_HISTORY_LATEST = 16,        /* logs reserved for the locks that lost a holder last */
+    LOCK_HISTORY_CHANGES = 128,      /* per lock; a further change replaces the oldest one */
     LOCK_HISTORY_VALUE_MAX = 100,    /* bytes; a longer value is cut */
     LOCK_HISTORY_SEARCH_STEP = 1024, /* locks in one call of lock_history_catch_up() */
 };
@@ -28,7 +29,7 @@ enum {
 /* The cause of a change is why the previous holder left (enum lock_end), or one of these. */
 enum {
     LOCK_CAUSE_ACQUIRED = LOCK_END_EVICTED + 1, /* the lock was free */
-    LOCK_CAUSE_UNSEEN,                          /* the change was at its time or earlier */
+    LOCK_CAUSE_UNSEEN, /* the change was not observed, and happened at `at_ms` or earlier */
     LOCK_CAUSES = LOCK_END_ATTACH_TIMEOUT + 1,
 };
 
@@ -39,18 +40,18 @@ static inline bool lock_cause_is_end(unsigned cause)
 
 struct lock_change {
     uint64_t at_ms;
-    uint64_t fence;  /* of the holder from then on; 0: there is none */
+    uint64_t fence;  /* fencing token of the new holder; 0 if there is none */
     uint64_t gap_ms; /* how long the lock was free before this holder, or LOCK_HISTORY_NO_GAP */
-    uint64_t ttl_ms; /* of the previous holder if its lease expired and it may have run, else 0 */
-    raft_term term;  /* of the entry */
-    /* What the previous holder has reported about its failure; NULL: nothing. The log owns it. */
+    uint64_t ttl_ms; /* the previous holder's TTL, if it expired and may have run; else 0 */
+    raft_term term;  /* term of the log entry */
+    /* What the previous holder reported about its failure, or NULL. The log owns it. */
     struct instance_facts *failure;
     /* These four are not stored: */
-    uint64_t local_ms; /* its time by this node's present clock; 0: not known yet */
-    uint64_t revision; /* of the entry, so it is the same on all members; 0: not known */
+    uint64_t local_ms; /* `at_ms` by this node's present clock; 0 if not known yet */
+    uint64_t revision; /* revision of the entry, the same on all members; 0 if unknown */
     bool was_service;  /* the previous holder had a lock file */
-    bool said_why;     /* the previous holder could tell a stop from the end of its work */
-    raft_id member;    /* of the holder; 0: not known */
+    bool said_why;     /* the previous holder could distinguish a stop from the end of its work */
+    raft_id member;    /* the member of the holder; 0 if unknown */
     raft_id previous;  /* the member of the previous holder */
     uint8_t cause;
     bool is_evicted; /* the holder was evicted while it waited, so it does not run */
@@ -60,18 +61,18 @@ struct lock_change {
     uint8_t value[LOCK_HISTORY_VALUE_MAX];
 };
 
-/* The lease of a client has expired that was the first in the queue, and never ran. The change
- * before this one has no holder. */
+/* Returns true if this change is the lease expiry of a client that was first in the queue but never
+ * ran. The change before it then has no holder. */
 static inline bool lock_change_follows_idle(const struct lock_change *change)
 {
     return change->cause == LOCK_END_EXPIRED && !change->ttl_ms;
 }
 
-/* Returns the local time of a change that this process has not seen. A time far in the future means
- * that the clock was set back since, so the change is old. */
+/* Estimates the time, on this node's clock, of a change that this process has not seen. A time far
+ * in the future means that the clock has since been set back, so the change counts as old. */
 static inline uint64_t lock_change_guess_time(const struct lock_change *change, uint64_t now_ms)
 {
-    enum { SKEW_MS = 60000 }; /* between the clocks of two members */
+    enum { SKEW_MS = 60000 }; /* allowed difference between two members' clocks */
 
     return change->at_ms > now_ms + SKEW_MS ? 1 : max_u64(min_u64(change->at_ms, now_ms), 1);
 }
@@ -92,75 +93,82 @@ struct lock_log {
     bool is_cut;                /* older changes were dropped */
     bool has_hole;              /* the lock is free, and may have had holders that were not seen */
     bool is_abandoned;          /* the lock is free, and seems to be that of a service */
-    uint64_t holders, failures; /* new holders and failed ones, since this process began */
-    uint32_t untold;            /* lock_news.h: the newest changes that it has not handled */
-    mono_ms told_until;         /* and its limit for this lock */
+    uint64_t holders, failures; /* counts of new and of failed holders since this process began */
+    uint32_t untold;            /* number of newest changes that lock_news.h has not handled */
+    mono_ms told_until;         /* the rate limit of lock_news.h for this lock */
 };
 
 struct lock_record {
     RB_ENTRY(lock_record) link;
     struct lock_log *log;  /* may be NULL */
-    uint64_t fence, lease; /* of the holder; 0: the lock is free */
-    uint64_t since_ms;     /* the last change */
-    uint64_t seen_ms;      /* the same by this node's clock; 0: this process has not seen it */
+    uint64_t fence, lease; /* the holder's; 0 if the lock is free */
+    uint64_t since_ms;     /* time of the last change */
+    uint64_t seen_ms;      /* the same by this node's clock; 0 if this process has not seen it */
     uint64_t busy_ms;      /* when the lock last ceased to be free */
     uint64_t ttl_ms;
     raft_id member;
-    uint8_t cause;   /* of the last change */
-    bool says_why;   /* the holder tells a stop from the end of its work */
+    uint8_t cause;   /* cause of the last change */
+    bool says_why;   /* the holder distinguishes a stop from the end of its work */
     bool is_service; /* the holder has a lock file */
-    bool had_waiter; /* since `busy_ms` */
+    bool had_waiter; /* a candidate has waited since `busy_ms` */
     uint16_t name_size;
     uint8_t name[];
 };
 
 RB_HEAD(lock_records, lock_record);
 
-struct lock_search { /* for locks that got their holder while the history did not follow */
+struct lock_search { /* finds locks that were acquired while the history was not following */
     bool is_on;
     size_t from_size;
-    uint8_t from[STATE_SHORT_KEY_MAX]; /* the lowest name that it has not reached */
+    uint8_t from[STATE_SHORT_KEY_MAX]; /* the lowest name not yet visited */
 };
 
 struct lock_history {
     struct lock_records records;
-    struct lock_record *logged[LOCK_HISTORY_NAMES]; /* those with a log, by name */
+    struct lock_record *logged[LOCK_HISTORY_NAMES]; /* the records with a log, sorted by name */
     uint32_t count;
-    uint64_t revision; /* it has the changes up to this one */
+    uint64_t revision; /* the history has all changes up to this revision */
     bool is_current;   /* it was compared with the state, and has seen each entry since */
     struct lock_search search;
     uint64_t clock_offset; /* the wall clock minus the monotonic clock; 0: not known */
     bool is_dated;         /* each change has its `local_ms` */
-    uint64_t edits;        /* grows whenever the logs differ */
-    uint64_t untold;       /* changes that lock_news.h cannot tell, because no log has them */
-    uint64_t floor, floor_until_ms; /* until then, no log that may be dropped is worth less */
+    uint64_t edits;        /* grows whenever a log changes */
+    uint64_t untold;       /* changes that lock_news.h cannot report, because no log has them */
+    uint64_t floor, floor_until_ms; /* cached lowest score of a droppable log, and its expiry */
 };
 
 void lock_history_done(struct lock_history *h);
 
-/* Call it in each turn. If the wall clock was set, it shifts the local times by the same amount. */
+/* Shifts the local times in the history if the wall clock was set, so that ages stay correct. Call
+ * it in each turn. */
 void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now_ms);
-/* Compares the history with a state that it has not followed, as after a start or a snapshot. It
- * waits while the state is older than the history. Call it in each turn: many locks take several
- * calls, and after that it costs nothing. */
+/* Brings the history up to date with a state whose entries it has not seen, as after a start or a
+ * snapshot. Does nothing while the state is older than the history. Call it in each turn, because
+ * many locks take several calls. After that it costs nothing. */
 void lock_history_catch_up(struct lock_history *h, const struct state *state, uint64_t now_ms);
-/* Right after state_apply(). `now_ms` is 0 if an earlier process may have applied the entry. */
+/* Records the changes of holders that an entry has caused. Call it right after state_apply().
+ * `now_ms` is 0 if an earlier process may have applied the entry. */
 void lock_history_applied(struct lock_history *h, const struct state *state,
                           const struct state_command *command, uint64_t now_ms);
 
 const struct lock_record *lock_history_find(const struct lock_history *h, const void *name,
-                                            size_t name_size); /* NULL: none */
-/* The record of the lock that this contestant holds. NULL: the history has another holder. */
+                                            /* Returns the record of the lock with this name, or
+                                             * NULL if there is none. */
+                                            size_t name_size);
+/* Returns the record of the lock that `holder` holds, or NULL if the history does not have that key
+ * as the holder. */
 const struct lock_record *lock_history_of(const struct lock_history *h,
                                           const struct state_kv *holder);
-/* The last change of a held lock, as far as its record has it. Without its key the value is cut. */
+/* Returns the last change of a held lock, reconstructed from its record. If `holder` is NULL, the
+ * value is empty and marked as cut. */
 struct lock_change lock_history_last(const struct lock_record *r, const struct state_kv *holder);
-/* For lock_history_file.h: adds a copy of the record, and takes its log. There is space for the
- * log (asserted). False: the name exists. */
+/* Adds a copy of a record that lock_history_file.h has decoded, and takes ownership of its log.
+ * There must be space for the log (asserted). Returns false if the name exists already. */
 bool lock_history_restore(struct lock_history *h, const struct lock_record *record,
                           const void *name);
 
-/* Returns how many bytes of the value are shown to every local user. They end before a password. */
+/* Returns how many bytes of a holder's value may be shown to every local user. They end before any
+ * password. */
 size_t lock_history_cut(const struct state_kv *kv);
 
 #endif

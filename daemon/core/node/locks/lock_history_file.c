@@ -1,5 +1,5 @@
-/* The size of the body, the body, and a sum that includes format and cluster. The body has the
- * revision, and then each record with its changes.
+/* The file has the size of the body, the body, and a checksum that includes format and cluster. The
+ * body has the revision, and then each record with its changes.
  *
  * A second frame of the same form follows if holders have reported failures. 0.9.0 ignores it. For
  * each failure it has: u16 the number of the record, u8 the number of later changes, u16 size, the
@@ -90,8 +90,8 @@ static void put_record(const struct lock_record *r, uint32_t most, struct buf *o
     }
 }
 
-/* Appends the failures of a history of which `most` changes of each lock were written. If they need
- * more than `room` bytes, the oldest ones are left out. */
+/* Appends the failures that holders reported in the newest `most` changes of each lock. If they
+ * need more than `room` bytes, the oldest ones are left out. */
 static void put_failures(const struct lock_history *h, uint32_t most, size_t room, struct buf *out)
 {
     struct buf facts = BUF_INIT;
@@ -223,8 +223,9 @@ static void take_failures(struct lock_history *h, struct cursor in)
     }
 }
 
-/* Returns the body of the next frame of `file`, which is bad if the frame is damaged. The sum covers
- * all bytes from `start` on, so the second frame cannot be a leftover of an older file. */
+/* Returns a cursor over the body of the next frame of `file`. The cursor is bad if the frame is
+ * damaged. The checksum covers all bytes from `start` on, so the second frame cannot be a leftover
+ * of an older file. */
 static struct cursor take_frame(struct cursor *file, const struct uuid *cluster,
                                 const uint8_t *start)
 {

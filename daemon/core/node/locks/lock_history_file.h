@@ -1,4 +1,5 @@
-/* lock_history_file.h - the logs of a history of locks as bytes. Threads: that of the history. */
+/* lock_history_file.h - encodes and decodes the logs of the lock history. Threads: that of the
+ * history. */
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_FILE_H
 #define RAFTD_CORE_NODE_LOCKS_LOCK_HISTORY_FILE_H
 
@@ -6,10 +7,11 @@
 
 enum { LOCK_HISTORY_FILE_MAX = 192 << 10 };
 
-/* Appends at most LOCK_HISTORY_FILE_MAX bytes. For that, the longest logs may be cut. */
+/* Appends the encoded history, in at most LOCK_HISTORY_FILE_MAX bytes. To fit, the longest logs may
+ * lose their oldest changes. */
 void lock_history_encode(const struct lock_history *h, const struct uuid *cluster, struct buf *out);
-/* Into an empty history. Bytes after the encoding are ignored. False: the bytes are damaged, or
- * of another cluster or format; the history stays empty. */
+/* Decodes a file into an empty history, and ignores bytes after the encoding. Returns false and
+ * leaves the history empty if the bytes are damaged, or belong to another cluster or format. */
 bool lock_history_decode(struct lock_history *h, const struct uuid *cluster, const void *data,
                          size_t size);
 

@@ -3,7 +3,8 @@
 #include "base/minmax.h"
 #include "core/node/locks/lock_verdict.h"
 
-/* A limit is the time until which the lines so far are paid for. */
+/* Returns the earliest time at which a rate limit allows another log line. `until` is the limit's
+ * state: the time until which the lines so far are paid for. */
 static mono_ms allows_at(mono_ms until, uint32_t burst, uint32_t every_ms)
 {
     mono_ms credit = (mono_ms)(burst - 1) * every_ms;
@@ -21,7 +22,8 @@ static bool matters(const struct lock_record *r)
     return r->had_waiter || r->log->is_abandoned || r->log->failures > 0;
 }
 
-/* Returns when the changes that still wait can be told. */
+/* Logs the pending changes of one lock, as far as the rate limits allow. Returns when the rest can
+ * be logged, or UINT64_MAX if none is left. */
 static mono_ms tell_lock(struct lock_news *news, const struct lock_record *r, mono_ms now,
                          lock_news_cb *cb, void *arg)
 {

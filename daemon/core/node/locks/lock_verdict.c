@@ -11,12 +11,13 @@ enum {
     HOUR_MS = 60 * MINUTE_MS,
     DAY_MS = 24 * HOUR_MS,
     WEEK_MS = 7 * DAY_MS,
-    TROUBLE_WORTH = WEEK_MS + DAY_MS, /* more than any lock without trouble */
+    TROUBLE_WORTH = WEEK_MS + DAY_MS, /* above the score of any lock without problems */
     JOB_RELEASES = 2,
     REPEAT_MS = 3000, /* a release that waited for a leader arrives within this time */
 };
 
-/* The clocks of two leaders may differ. Unlike mono_left(), it takes off no margin. */
+/* Returns the time from `then_ms` to `now_ms`, or 0 if it is negative, because the clocks of two
+ * leaders may differ. Unlike mono_left(), it subtracts no margin. */
 static uint64_t since(uint64_t then_ms, uint64_t now_ms)
 {
     return now_ms - mono_earlier(then_ms, now_ms);
@@ -63,8 +64,8 @@ void lock_verdict_put_reason(const struct lock_change *change, const char *name,
 
 /* ---- The gap ---- */
 
-/* The number of changes of leadership up to this end of a holder. 0: this node did not see them. A
- * node may note a new leader a little after that leader's first entries. */
+/* Returns the number of entries in the leader history up to the change `end`, or 0 if this node did
+ * not see them. A node may record a new leader a little after that leader's first entries. */
 static uint32_t leaders_until(const struct leader_history *leaders, const struct lock_change *end)
 {
     uint32_t count = 0;
@@ -81,14 +82,16 @@ static uint32_t leaders_until(const struct leader_history *leaders, const struct
     return count < leaders->count && next->leader && next->term == end->term ? count + 1 : 0;
 }
 
-/* For how long after an election this end may have been delayed by it. A release waits for a
- * leader. A lease gets more time from each new one, at most its TTL and a grace. */
+/* Returns how long after an election the end of a holder may still have been delayed by that
+ * election. A release waits for a leader, and each new leader extends a lease by at most its TTL
+ * and a grace period. */
 static uint64_t reach_of(const struct lock_change *end)
 {
     return end->ttl_ms ? end->ttl_ms + end->ttl_ms / 2 : REPEAT_MS;
 }
 
-/* For how long a lack of leaders may have delayed the end of a holder that began at `begin_ms`. */
+/* Returns how long times without a leader may have delayed the end of a holder that began at
+ * `begin_ms`, or LOCK_HISTORY_NO_GAP if that is not known. */
 static uint64_t delay_of(const struct lock_change *end, uint64_t begin_ms,
                          const struct leader_history *leaders)
 {
@@ -111,13 +114,15 @@ static uint64_t delay_of(const struct lock_change *end, uint64_t begin_ms,
     return LOCK_HISTORY_NO_GAP;
 }
 
-/* NULL: this node did not see how the holder began that this change ends. */
+/* Returns the change with which the holder began that `end` ends, or NULL if this node did not see
+ * it. */
 static const struct lock_change *begin_of(const struct lock_log *log, const struct lock_change *end)
 {
     return end > log->changes && end[-1].term ? end - 1 : NULL;
 }
 
-/* For how long before its end the program of a holder may have stopped, or LOCK_HISTORY_NO_GAP. */
+/* Returns how long before the change `end` the holder's program may already have stopped, or
+ * LOCK_HISTORY_NO_GAP if that is not known. */
 static uint64_t lost_before(const struct lock_change *end, const struct lock_change *begin,
                             const struct leader_history *leaders)
 {
@@ -139,7 +144,8 @@ uint64_t lock_verdict_lost(const struct lock_log *log, const struct lock_change 
     return ends_holder ? lost_before(change, begin_of(log, change), leaders) : 0;
 }
 
-/* May its last renewal be from the time when it waited, as after a power cut of all hosts? */
+/* Returns true if a holder whose lease expired may never have run, because its last renewal may
+ * date from when it was still waiting. That happens after a power cut of all hosts. */
 static bool may_not_have_run(const struct lock_change *end, const struct lock_change *begin,
                              const struct leader_history *leaders)
 {
@@ -198,10 +204,11 @@ uint32_t lock_verdict_attach_timeouts(const struct lock_record *r)
     return count;
 }
 
-/* Its holders usually end by themselves, and it was free for longer than it has now been held. */
+/* Returns true if a lock seems to belong to a job: its holders usually release it themselves, and
+ * it was last free for longer than `busy_ms`, the time for which it has now been held. */
 static bool is_job(const struct lock_log *log, uint64_t busy_ms)
 {
-    uint32_t releases = 0, others = 0; /* that left it free */
+    uint32_t releases = 0, others = 0; /* changes that left the lock free */
     uint64_t gap_ms = 0;
 
     for (uint32_t i = 0; i < log->count; i++) {
@@ -214,7 +221,8 @@ static bool is_job(const struct lock_log *log, uint64_t busy_ms)
     return releases >= JOB_RELEASES && releases > others && gap_ms > busy_ms;
 }
 
-/* The log ends with the present holder. Did the one before it fail, too? */
+/* Returns true if the holder before the present one ended with a failure. The log must end with the
+ * present holder. */
 static bool failed_before(const struct lock_log *log)
 {
     return log->count > 1 && lock_verdict_is_failure(&log->changes[log->count - 2]);
@@ -249,9 +257,9 @@ bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms)
     return r->fence || since(r->since_ms, now_ms) < HOUR_MS || lock_verdict_is_abandoned(r, now_ms);
 }
 
-/* The time for which the name has been in use. The log of a single holder says little more than its
- * record, so that time counts only in part. A lock in use is worth more than a short one that is
- * over. */
+/* Returns the score of a record's log, which is based on how long the lock's name has been in use.
+ * The log of a single holder says little more than its record, so that time then counts only in
+ * part. A lock in use scores higher than a short-lived lock that is over. */
 uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
 {
     const struct lock_log *log = r->log;
@@ -275,7 +283,8 @@ uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
     return min_u64(since(log->first_ms, r->since_ms), had_several ? WEEK_MS : MINUTE_MS - 1);
 }
 
-/* When it last lost a holder. A failure counts as an hour later. */
+/* Returns when the lock last lost a holder, or 0, as its rank for the reserved logs. A failure
+ * counts as an hour later. */
 uint64_t lock_verdict_claim(const struct lock_record *r)
 {
     const struct lock_change *c = &r->log->changes[r->log->count - 1];

@@ -1,4 +1,5 @@
-/* lock_verdict.h - what the history of a lock (lock_history.h) says about it.
+/* lock_verdict.h - draws conclusions from the history of a lock (lock_history.h): whether the lock
+ * is abandoned or flapping, and how long its service was down.
  *
  * docs/design/views.md has these rules in a table. Times are on the wall clock. Threads: any. */
 #ifndef RAFTD_CORE_NODE_LOCKS_LOCK_VERDICT_H
@@ -13,37 +14,44 @@ enum { /* conf/prometheus/raftd.rules.yml has the same numbers */
        LOCK_FLAP_HOLDERS = 60,
 };
 
-struct lock_flaps { /* within LOCK_FLAP_MS */
+struct lock_flaps { /* counts within the last LOCK_FLAP_MS */
     uint32_t holders, failures;
     bool is_flapping;
 };
 
 bool lock_verdict_is_failure(const struct lock_change *change);
-/* The number of holders that have last ended in this way, in a row. `r` may be NULL. */
+/* Returns how many of the most recent holders in a row ended with an attach timeout. `r` may be
+ * NULL. */
 uint32_t lock_verdict_attach_timeouts(const struct lock_record *r);
-/* Is the lock a service's, if its holder leaves by this change and no other one follows? The
- * record has a log. */
+/* Returns true if the lock counts as abandoned when its holder leaves with this change and no other
+ * holder follows. That is so if the lock seems to belong to a service and not to a job. The record
+ * must have a log. */
 bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change);
 
-/* These five need a record with a log. The log with the lowest worth makes room for a new one. */
+/* Returns the score of a record's log. The log with the lowest score is dropped to make space for a
+ * new one. This function and the next four need a record with a log. */
 uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms);
-/* To one of the LOCK_HISTORY_LATEST places, in which trouble has time to show. 0: none. */
+/* Returns the record's rank for the LOCK_HISTORY_LATEST reserved logs, which give problems time to
+ * show. A higher value wins, and 0 means that the record does not qualify. */
 uint64_t lock_verdict_claim(const struct lock_record *r);
 bool lock_verdict_is_abandoned(const struct lock_record *r, uint64_t now_ms);
-bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms); /* held, or lately */
+/* Returns true if the lock is held, was held within the last hour, or is abandoned. */
+bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms);
 struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms);
 
-/* The longest time for which no program may have run before this change of the log, or
+/* Returns the longest time for which no program may have run before this change, or
  * LOCK_HISTORY_NO_GAP if that is not known. */
 uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_change *change,
                               const struct leader_history *leaders);
-/* For how long before this change the previous holder may have been gone, for example because its
- * host was off. LOCK_HISTORY_NO_GAP if that is not known. */
+/* Returns how long the previous holder may have been gone before this change, for example because
+ * its host was off. Returns LOCK_HISTORY_NO_GAP if that is not known. */
 uint64_t lock_verdict_lost(const struct lock_log *log, const struct lock_change *change,
                            const struct leader_history *leaders);
 
-const char *lock_verdict_word(const struct lock_change *change); /* the cause, for programs */
-/* `name`: of the member `previous`, or "". */
+/* Returns the machine-readable word for the cause of a change. */
+const char *lock_verdict_word(const struct lock_change *change);
+/* Appends a sentence that explains a change. `name` is the name of the member `change->previous`,
+ * or "". */
 void lock_verdict_put_reason(const struct lock_change *change, const char *name, struct buf *out);
 
 #endif

@@ -15,8 +15,9 @@
     X(HOLDER_FREE, "free", "the lock has no holder")                                               \
     X(HOLDER_OUT_OF_TOUCH, "out_of_touch", "this node cannot confirm which client holds the lock")
 
-/* X(cause, word, reason, place). The causes are in lock_end.h and lock_history.h. `place` leads
- * from the reason to the member of the previous holder; NULL: that member is not named. */
+/* X(cause, word, reason, place). The causes are in lock_end.h and lock_history.h. `place` is the
+ * preposition between the reason and the previous holder's member, or NULL if that member is not
+ * named. */
 #define LOCK_CAUSE_WORDS(X)                                                                        \
     X(LOCK_END_RELEASED, "released", "released by the holder", "on")                               \
     X(LOCK_END_STOPPED, "released", "released after a stop", "on")                                 \
