@@ -1,9 +1,9 @@
-/* The one rule for "this member can acknowledge a write now". Changes of the membership, the choice
- * of a successor and all reports use it. */
+/* Decides whether a member can acknowledge a write now, which is called its ability. Membership
+ * changes, the choice of a successor and all reports use this one rule. */
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
-/* A shorter lag is a slow disk or a burst of writes. */
+/* The limit for a follower's lag. A shorter lag may be just a slow disk or a burst of writes. */
 enum { LAG_MS = 2000, LAG_TIMEOUTS = 4 };
 
 mono_ms raft_lag_limit(uint32_t election_timeout_ms)
@@ -22,8 +22,9 @@ void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk)
     }
 }
 
-/* After a round that took too long, it stays behind until it completes one in time. If all disks
- * and links are slow, the limit is longer. */
+/* Returns true if the follower's current or last catch-up round has taken too long. After a slow
+ * round, the follower counts as behind until it completes a round in time. The limit is longer if
+ * all disks and links are slow. */
 static bool is_behind(const struct raft *r, const struct progress *p, mono_ms now)
 {
     mono_ms limit =
@@ -84,7 +85,8 @@ struct raft_tally ability_tally(const struct raft *r, const struct raft_membersh
 
 /* ---- Refusals ---- */
 
-/* Names the worst of the voters that answer, up to the ability `worst`. */
+/* Returns -RD_EWOULD_LOSE_QUORUM, with a reason that names the voter in the worst condition. Voters
+ * whose ability is worse than `worst` are skipped. `count` is the number of usable voters. */
 static int refuse(const struct raft *r, const struct raft_membership *m, enum raft_ability worst,
                   uint32_t count, struct raft_reason *why)
 {
@@ -129,7 +131,8 @@ static uint32_t sound_lacking(const struct raft *r, const struct raft_membership
     return sound < need ? need - sound : 0;
 }
 
-/* Only "more than now" is refused, because members with low disks have to be replaceable. */
+/* Refuses only a membership that depends on more low disks than the current one, because members
+ * with low disks have to be replaceable. */
 int ability_check_low(const struct raft *r, const struct raft_membership *next,
                       struct raft_reason *why)
 {

@@ -1,5 +1,5 @@
-/* Changes of the membership (thesis 4): one server at a time, by a leader that has committed in
- * its term. */
+/* Membership changes (thesis 4). They affect one server at a time, and need a leader that has
+ * committed an entry in its term. */
 
 #include "base/err.h"
 #include "core/raft/internal.h"
@@ -11,8 +11,9 @@ int change_gate(const struct raft *r, struct raft_reason *why)
     if (r->state != RAFT_LEADER) {
         return raft_refuse(why, -RD_ENOT_LEADER, "this node does not lead", 0, 0, 0);
     }
-    /* Until then an entry of an earlier leader may still replace ours, and two changes of the
-     * same membership could both count (Ongaro's correction of 2015, trap 1). */
+    /* Until the leader has committed in its term, an entry of an earlier leader may still replace
+     * ours, and two changes of the same membership could both take effect (Ongaro's correction of
+     * 2015, trap 1). */
     if (r->commit < r->term_start) {
         return raft_refuse(why, -RD_ENOT_READY, "the leader has not committed in its term # yet",
                            r->term, 0, 0);
@@ -30,15 +31,16 @@ int change_gate(const struct raft *r, struct raft_reason *why)
     return 0;
 }
 
-/* Does it have all that this leader had one election timeout ago (thesis 4.2.1)? If disks and
- * links are slow everywhere, it gets as long as a vote takes. */
+/* Returns true if the member has all entries that this leader had one election timeout ago (thesis
+ * 4.2.1). If all disks and links are slow, the time that a vote takes is allowed instead. */
 static bool has_caught_up(const struct raft *r, const struct progress *p)
 {
     return p && p->had_all_at && r->now < p->had_all_at + patience_for_entries(r);
 }
 
-/* Is its catch-up round still young enough to end in time? Then the leader cannot say yet that
- * the member is too slow, for example after it was added, after a snapshot or in a new term. */
+/* Returns true if the member's current catch-up round can still end in time. In that case it is too
+ * early to call the member slow, for example just after it was added, after a snapshot or in a new
+ * term. */
 static bool round_is_open(const struct raft *r, const struct progress *p)
 {
     bool is_down = p->contact && !progress_answers(p);
@@ -62,7 +64,8 @@ static int check_caught_up(const struct raft *r, const struct raft_change *c,
                                    : "@ has # of # entries, and may catch up within this round",
                            c->id, p->match, r->log.last);
     }
-    if (has_all) { /* each answer would have begun a new round, so check_answers() refuses */
+    /* any answer would have begun a new round, so it is silent and check_answers() refuses */
+    if (has_all) {
         return 0;
     }
     return raft_refuse(why, -RD_ENOT_CAUGHT_UP,
@@ -70,7 +73,8 @@ static int check_caught_up(const struct raft *r, const struct raft_change *c,
                        p ? p->match : 0, r->log.last);
 }
 
-/* Claims that were made before the leader knew this member may be valid for longer than its T
+/* Refuses a promotion while an existing claim to lead lasts longer than the current lease. Claims
+ * that were made before the leader knew a member may be longer than that member's election timeout
  * allows. As voters, two such members could elect another leader meanwhile (trap 53). */
 static int check_claims(const struct raft *r, const struct raft_change *c, struct raft_reason *why)
 {
@@ -85,7 +89,7 @@ static int check_claims(const struct raft *r, const struct raft_change *c, struc
                        live, lease, 0);
 }
 
-/* A member that does not answer is never made a voter, not even by force: it would only raise
+/* Refuses to promote a member that does not answer, even by force, because that would only raise
  * the number of votes that are needed. */
 static int check_answers(const struct raft *r, const struct raft_change *c, struct raft_reason *why)
 {
@@ -110,7 +114,8 @@ static int check_answers(const struct raft *r, const struct raft_change *c, stru
                                     c->id, 0, 0);
 }
 
-/* A voter gives up its vote only for a learner that could be promoted now. */
+/* Refuses to hand a demoted voter's vote to a learner (c->successor) that could not be promoted
+ * now. */
 static int check_successor(const struct raft *r, const struct raft_change *c,
                            struct raft_reason *why)
 {
@@ -120,7 +125,8 @@ static int check_successor(const struct raft *r, const struct raft_change *c,
     return code || !c->successor ? code : check_answers(r, &promote, why);
 }
 
-/* Voters that have not answered this leader yet, while it is too young to call them silent. */
+/* Counts the voters that have not answered this leader yet. Returns 0 once it has led for an
+ * election timeout, because they then count as silent. */
 static uint32_t unheard_voters(const struct raft *r, const struct raft_membership *m)
 {
     bool young = r->now < r->leader_since + r->config.election_timeout_ms;
@@ -160,8 +166,9 @@ void raft_set_absent(struct raft *r, raft_id id)
     r->absent = id;
 }
 
-/* A voter in maintenance may still answer, but it can stop at any time. So the next voters have to
- * do without it. If the present ones cannot, one more voter is no harm. 0: there is no such voter. */
+/* Returns the voter in maintenance if this change has to count it as down, or else 0. Such a voter
+ * may still answer but can stop at any time, so the new voters must manage without it. If the
+ * present voters cannot, adding another voter does no harm. */
 static raft_id counts_as_down(const struct raft *r, const struct raft_change *c,
                               const struct raft_membership *next)
 {
@@ -197,9 +204,9 @@ static int check_absent(const struct raft *r, const struct raft_change *c,
                        absent, 0, 0);
 }
 
-/* A majority of the new voters has to be able to write. That also holds for a change that keeps
- * the voters: until it is committed, it blocks the change that would help. Only a new address may
- * itself bring a voter back. */
+/* Refuses a change unless a majority of the new voters can write. This also applies to a change
+ * that keeps the voters, because while it is uncommitted it blocks the change that would help. The
+ * exception is a new address for a silent member, which may bring that member back. */
 static int check_quorum(const struct raft *r, const struct raft_change *c,
                         const struct raft_membership *next, struct raft_reason *why)
 {
@@ -218,7 +225,8 @@ static int check_quorum(const struct raft *r, const struct raft_change *c,
     return code ? code : reach_check_change(r, c, next, why);
 }
 
-/* A disk that hangs shows only when it is written to, and most clusters are idle. */
+/* Refuses a change of the voters until a majority of the new voters has stored the trial entry. A
+ * hanging disk shows only when it is written to, and most clusters are idle. */
 static int check_trial(const struct raft *r, const struct raft_change *c,
                        const struct raft_membership *next, struct raft_reason *why)
 {
@@ -241,7 +249,7 @@ static int check_trial(const struct raft *r, const struct raft_change *c,
                        stored, need, 0);
 }
 
-/* A leader does not remove or demote itself. Its successor does (trap 10). */
+/* Refuses to remove or demote the leader itself, because its successor has to do that (trap 10). */
 static int check_self(const struct raft *r, const struct raft_change *c, struct raft_reason *why)
 {
     if (c->id != r->config.id || c->kind == RAFT_CHANGE_ADDRESS) {
@@ -293,7 +301,8 @@ void change_request(struct raft *r, const struct raft_change *c)
     effects_refuse(r, code, &why);
 }
 
-/* The wish to promote is part of the log entry, so every leader carries it out. */
+/* Promotes one learner that has `auto_promote` set and has caught up. The flag is part of the
+ * membership entry, so any later leader also acts on it. */
 void change_auto_promote(struct raft *r)
 {
     const struct raft_membership *m = raft_in_force(r);

@@ -1,8 +1,8 @@
-/* Claims: answers to clients that this node leads, and for how long they may rely on it. Leases
- * ensure that no two nodes have a valid claim. A hand-over ends the lease early. So the old
- * leader tells the new one how long its claims are valid, and the new leader waits for them to
- * expire (trap 51). If clients report that they no longer act on their claims, the wait is
- * shortened. The winner of an early election waits as long as its votes demand. */
+/* A claim is an answer to a client that this node leads, with the time for which the client may
+ * rely on it. Leases ensure that no two nodes have a valid claim. A handover ends the lease early,
+ * so the old leader reports how long its claims are valid, and the new leader waits for them to
+ * expire (trap 51). The wait is shortened if clients report that they no longer act on their
+ * claims. The winner of an early election waits as long as its voters demand. */
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
@@ -35,11 +35,11 @@ void raft_claim_held(struct raft *r, mono_ms until)
 
 /* ---- The node that hands over ---- */
 
-/* How long claims may still be valid on the clock of another node: our own, and those that were
- * passed on to us. Our own are scaled by 10/8, because the other clock may run faster. Those
- * passed on to us were scaled before, and no clock in the chain is faster than that. Each step
- * rounds up. The receiver only adds the result to its clock, so the result includes the rounding
- * of that clock. */
+/* Returns the milliseconds, on another node's clock, for which our own claims and those passed on
+ * to us may still be valid. Our own are scaled by 10/8, because the other clock may run faster.
+ * Those passed on were scaled before, and no clock in the chain is faster than that. Each step
+ * rounds up. The result also covers the rounding of the receiver's clock, to which it is simply
+ * added. */
 static uint32_t claims_left(const struct raft *r)
 {
     mono_ms youngest = mono_later(r->claim_told, r->claim_held);
@@ -64,9 +64,10 @@ void claims_hand_over(struct raft *r, struct raft_msg *m)
         .peer = m->to, .term = m->term, .seq = m->seq, .until = r->now + m->hold_ms};
 }
 
-/* Sent once. If the message is lost, the claims expire by themselves. This node may know a later
- * term by now, or lead one: the message names the leadership that was given up, and concerns
- * only its receiver. */
+/* Notifies the successor that this node's holders have released their claims, so that it can wait
+ * less. The message is sent once: if it is lost, the claims just expire. This node may know or lead
+ * a later term by now, so the message names the term that was given up. It concerns only its
+ * receiver. */
 void claims_released(struct raft *r)
 {
     struct claims_handed *given = &r->claims_given;
@@ -75,7 +76,7 @@ void claims_released(struct raft *r)
     r->claim_held = 0;
     uint32_t left = claims_left(r);
     if (!were_held || r->now + left >= given->until) {
-        return; /* the receiver would not wait less */
+        return; /* the message would not shorten the receiver's wait */
     }
     struct raft_msg *m = effects_message(r, RAFT_MSG_CLAIMS_LEFT, given->peer);
     m->term = given->term;
@@ -116,8 +117,9 @@ void claims_delay(struct raft *r, uint32_t ms)
     }
 }
 
-/* Only the sender of the claims can shorten them, and only those that it sent. Its term and
- * membership are not checked, because it was the leader when it sent them. */
+/* Handles CLAIMS_LEFT, by which the former leader shortens the claims that it passed on. Only their
+ * sender may do so. Its term and membership are not checked, because it was the leader when it sent
+ * them. */
 void claims_on_left(struct raft *r, const struct raft_msg *m)
 {
     mono_ms until = r->now + m->hold_ms;

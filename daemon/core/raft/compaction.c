@@ -1,15 +1,15 @@
-/* Where the log begins. Entries are trimmed when the state has them on disk. A snapshot replaces
- * the whole log (thesis 5.1). */
+/* Moves the beginning of the log. Entries are trimmed once the state on disk includes them, and a
+ * snapshot replaces the whole log (thesis 5.1). */
 #include <string.h>
 
 #include "base/err.h"
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
-/* Entries that one save removes from the disk. More would delay acknowledgements. */
+/* The most entries that one save removes from the disk. More would delay acknowledgements. */
 enum { TRIM_ENTRIES_MAX = 2000 };
 
-/* The number of membership entries in the log up to `index`. */
+/* Returns the number of membership entries in the log up to `index`. */
 static uint32_t changes_up_to(const struct raft *r, raft_index index)
 {
     uint32_t count = 0;
@@ -89,9 +89,10 @@ void compaction_save_take(struct raft *r, struct raft_save *save)
     (void)blob_ref(save->base.membership);
 }
 
-/* ---- Another beginning ---- */
+/* ---- Replacing the log ---- */
 
-/* The log is empty and begins after `p`. */
+/* Empties the log and makes it begin after `p`. Returns 0, or -RD_ECORRUPT if the membership of `p`
+ * cannot be decoded. */
 static int begin_at(struct raft *r, const struct raft_point *p)
 {
     struct raft_membership *m = mem_zalloc(sizeof *m);

@@ -1,4 +1,4 @@
-/* The effects of a step, in growing arrays that the caller empties. */
+/* Collects the effects of a step in growing arrays, which the caller empties. */
 #include <inttypes.h>
 
 #include "core/raft/internal.h"

@@ -1,4 +1,4 @@
-/* The log together with the memberships in it, and the commit index. */
+/* Keeps the log, the memberships in it and the commit index consistent with each other. */
 #include <string.h>
 
 #include "base/minmax.h"
@@ -26,8 +26,9 @@ const struct raft_membership *raft_membership_committed(const struct raft *r)
     return committed ? &r->memberships[0] : &none;
 }
 
-/* The store must match, not only the id. The log may be incomplete and begin with an earlier
- * store that had the same id (trap 12). */
+/* Returns true if this node is a voter in the membership in force. The store id must match as well
+ * as the node id, because an incomplete log may still name an earlier store that had the same node
+ * id (trap 12). */
 bool raft_is_voter(const struct raft *r)
 {
     const struct raft_member *self = membership_find(raft_in_force(r), r->config.id);

@@ -12,8 +12,8 @@ static struct raft_msg *append_reply(struct raft *r, const struct raft_msg *m)
     return reply;
 }
 
-/* A refusal tells the leader of an earlier term the current term, and the current leader where
- * to try next. */
+/* Rejects an AppendEntries. The reply gives a deposed leader the current term, and gives the
+ * current leader the index to try next. */
 void follower_refuse_append(struct raft *r, const struct raft_msg *m)
 {
     struct raft_msg *reply = append_reply(r, m);
@@ -26,8 +26,8 @@ void follower_refuse_append(struct raft *r, const struct raft_msg *m)
     effects_send(r, !save_hard_is_durable(r));
 }
 
-/* Adds new entries, and first cuts those that contradict them. False: the two logs have the same
- * terms, but different entries. */
+/* Appends the entries of `m`, after truncating any that conflict with them. Returns false if the
+ * logs have diverged in a way that Raft rules out, or if a membership entry cannot be decoded. */
 static bool take_entries(struct raft *r, const struct raft_msg *m)
 {
     const struct raft_point *base = &r->log.base;
@@ -85,7 +85,7 @@ bool follower_hears(struct raft *r, const struct raft_msg *m)
     patience_leader_heard(r);
     r->vote_until = 0;
     r->pre_votes = 0;
-    r->removed = false; /* a leader contacts it, so it takes part again (trap 9) */
+    r->removed = false; /* a leader has contacted this node, so it takes part again (trap 9) */
     loyalty_await_turn(r);
     return true;
 }

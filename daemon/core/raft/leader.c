@@ -1,8 +1,8 @@
-/* A leader: its start, its turns and its end when it loses the majority (thesis 6.2) or commits
- * nothing. */
+/* The leader role: how it starts, what it does in each turn, and how it ends when the leader loses
+ * the majority (thesis 6.2) or commits nothing. */
 #include "core/raft/internal.h"
 
-/* at most, so that readers do not fill a slow link with heartbeats */
+/* The most heartbeat rounds for reads per R, so that readers do not fill a slow link with them. */
 enum { ROUNDS_PER_R = 5 };
 
 void leader_start(struct raft *r)
@@ -41,7 +41,8 @@ void leader_flush(struct raft *r)
 
 /* ---- Time ---- */
 
-/* Before the first answer, silence counts from when an answer to this leader could have come. */
+/* Returns the time from which the follower's silence counts: its last answer or, before the first
+ * one, the earliest time at which an answer could have come. */
 static mono_ms heard_since(const struct raft *r, const struct progress *p)
 {
     return p->contact > r->leader_since ? p->contact : r->leader_since + r->patience.reply_ms;
@@ -62,8 +63,9 @@ static mono_ms quorum_deadline(const struct raft *r)
     return quorum_reached(r, value_contact, r->now) + r->config.election_timeout_ms;
 }
 
-/* A majority answers, but does not store what it is sent: its disks hang, or large messages are
- * lost. Another leader may be able to commit without these nodes, so the others stand first. */
+/* Hands over or steps down because a majority answers but does not store entries, as when its disks
+ * hang or large messages are lost. Another leader may be able to commit without these nodes, so the
+ * other voters stand first. */
 static void give_way(struct raft *r)
 {
     static const char why[] = "nothing was committed for # ms, though a majority answers";

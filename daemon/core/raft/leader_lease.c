@@ -1,5 +1,5 @@
-/* The leases of a leader (thesis 6.4.1). While the one for reads lasts, no other node can be
- * elected. While the long one lasts, no other node can claim to lead. */
+/* The two leases of a leader (thesis 6.4.1). While the short lease for reads lasts, no other node
+ * can be elected. While the long lease lasts, no other node can claim to lead. */
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
@@ -20,8 +20,8 @@ void raft_set_lease_base(struct raft *r, uint32_t election_timeout_ms)
     r->lease_base_ms = shorter ? election_timeout_ms : r->config.election_timeout_ms;
 }
 
-/* The length of a lease for this election timeout. The voter's clock may run 11/9 as fast as ours,
- * and is rounded down. 0.8 T leaves room for both, unless T is below 45 ms. */
+/* Returns the length of a lease for the election timeout T. A voter's clock may run 11/9 as fast as
+ * ours, and is rounded down. 0.8 T allows for both, unless T is below 45 ms. */
 static mono_ms lease_by(uint32_t timeout_ms)
 {
     mono_ms refused = mono_left(0, timeout_ms);
@@ -34,7 +34,7 @@ uint32_t lease_ms(const struct raft *r)
     return (uint32_t)lease_by(r->lease_base_ms);
 }
 
-/* The voter adds 1 ms to R, so its rounding costs nothing here. */
+/* Returns 0.8 R. No allowance for rounding is needed, because the voter adds 1 ms to R. */
 uint32_t lease_read_ms(const struct raft *r)
 {
     return loyalty_short_ms(r->lease_base_ms) * 8 / 10;

@@ -48,7 +48,7 @@ void rlog_done(struct rlog *l)
     blob_unref(l->base.membership);
 }
 
-/* The run with `index`, which must be in the log. */
+/* Returns the position in `runs` of the run that contains `index`, which must be in the log. */
 static uint32_t run_of(const struct rlog *l, raft_index index)
 {
     uint32_t low = 0;
@@ -74,7 +74,7 @@ raft_term rlog_term(const struct rlog *l, raft_index index)
     return l->runs[run_of(l, index)].term;
 }
 
-/* If the log is empty, the term of its base counts (trap 29). */
+/* Returns the term of the last entry, or the term of the base if the log is empty (trap 29). */
 raft_term rlog_last_term(const struct rlog *l)
 {
     return l->runs_count ? l->runs[l->runs_count - 1].term : l->base.term;

@@ -190,15 +190,17 @@ static void apply_role(struct raft_membership *m, const struct raft_change *c, r
     }
 }
 
-/* The session is new, as if the node were added now. So a node whose entry was cut from the log
- * does not share it with the node that takes up the invitation afterwards. */
+/* Binds an invited member to its store, and gives it a new session as if it were added now. So a
+ * node whose entry was truncated from the log does not share a session with a node that accepts the
+ * invitation later. */
 static void apply_take_up(struct raft_membership *m, const struct raft_change *c, raft_index index)
 {
     member_at(m, c->id)->store = c->store;
     member_at(m, c->id)->session = index;
 }
 
-/* A member that had this address gets the old one in exchange, so no two have the same. */
+/* Sets a member's address. If another member has that address, the two swap, so that addresses stay
+ * unique. */
 static void apply_address(struct raft_membership *m, const struct raft_change *c, raft_index index)
 {
     struct raft_member *member = member_at(m, c->id);

@@ -21,7 +21,8 @@ bool mesh_lacks(const struct mesh *m, enum mesh_age age, raft_id from, raft_id t
     return at < m->count && m->lacks[age][at] & BIT(place_of(m, to));
 }
 
-/* Each member sends only on the link that it has dialled, so an answer needs the other one. */
+/* Returns the bit set of the voters that have links in both directions with `id`. Both are needed,
+ * because each member sends only on the link that it has dialed. */
 static uint32_t neighbours(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
                            raft_id id)
 {
@@ -51,9 +52,10 @@ uint32_t mesh_reach(const struct mesh *m, enum mesh_age age, const struct mesh_v
     return size_of(neighbours(m, age, v, id));
 }
 
-/* It is not enough that one voter reaches a majority, because a voter with a longer log refuses its
- * vote. So each one that reaches no majority may be of no use, and is taken out. In a set that
- * remains, the voter with the longest log wins. */
+/* Returns true if the voters in the bit set `left` are certain to be able to elect a leader. It is
+ * not enough that one voter reaches a majority, because a voter with a longer log refuses its vote.
+ * So voters that reach no majority are removed repeatedly. If any remain, the one with the longest
+ * log wins. */
 static bool elects(const uint32_t *neighbours_of, const struct mesh_voters *v, uint32_t left)
 {
     for (uint32_t before = 0; left != before;) {

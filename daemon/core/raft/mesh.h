@@ -1,6 +1,7 @@
-/* mesh.h - which members lack a link to which, and how many failures a cluster tolerates with that.
+/* mesh.h - the links that are missing between members, and how many failures the cluster tolerates
+ * without them.
  *
- * Pure. Threads: any. Ownership: plain data. Zeros: no link is missing. */
+ * Pure. Threads: any. Ownership: plain data. A zeroed struct mesh has no missing links. */
 #ifndef RAFTD_CORE_RAFT_MESH_H
 #define RAFTD_CORE_RAFT_MESH_H
 
@@ -8,30 +9,33 @@
 
 enum mesh_age {
     MESH_NOW,     /* the link is down, or its member has not reported on it yet */
-    MESH_LASTING, /* and that is more than a moment */
+    MESH_LASTING, /* the link has been missing for more than a moment */
     MESH_AGES,
 };
 
 struct mesh {
     uint32_t count;
     raft_id ids[RAFT_MEMBERS_MAX];
-    uint32_t lacks[MESH_AGES][RAFT_MEMBERS_MAX]; /* bits for the members that it cannot send to */
+    /* for each member, one bit per member that it cannot send to */
+    uint32_t lacks[MESH_AGES][RAFT_MEMBERS_MAX];
 };
 
-struct mesh_voters { /* that count */
+struct mesh_voters { /* the usable voters, and the size of a majority */
     uint32_t count, need;
     raft_id ids[RAFT_VOTERS_MAX];
 };
 
 bool mesh_lacks(const struct mesh *m, enum mesh_age age, raft_id from, raft_id to);
-/* How many of the voters have links to and from this member. It counts itself, if it is one. */
+/* Returns how many of the voters have links to and from the member `id`. If it is one of them, it
+ * counts itself. */
 uint32_t mesh_reach(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
                     raft_id id);
-/* `leader` is one of the voters, or they can elect one. */
+/* Returns true if the voters can commit writes: they are a majority that includes `leader`, or they
+ * can elect a leader. */
 bool mesh_writes(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
                  raft_id leader);
-/* So many of the voters may fail, whichever they are. `leader` has links to all of them; 0:
- * none. */
+/* Returns how many of the voters may fail, whichever they are, without stopping the cluster.
+ * `leader` has links to all of them, and is 0 if there is no leader. */
 uint32_t mesh_tolerates(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
                         raft_id leader);
 

@@ -1,14 +1,15 @@
-/* How long a vote may take. If disks and links are fast, an election timeout is enough. A vote
- * needs a commit of the candidate, one of the voter, and a round trip. So the time follows
- * recent measurements of these, and it doubles with each further term without a leader. */
+/* Adaptive timeouts for elections. If disks and links are fast, one election timeout is enough. A
+ * vote needs a disk commit on the candidate, another on the voter, and a round trip. So the timeout
+ * follows recent measurements of these, and doubles with each further term without a leader. */
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
-/* Votes and hand-overs get no more, or one election timeout if that is longer. */
+/* The longest timeout for votes and handovers, unless the election timeout is longer. */
 enum { PATIENCE_MS_MAX = 30000, DOUBLED_MAX = 16 };
-enum { YIELDED_ROUNDS = 4 }; /* of pre-votes by other nodes */
+enum { YIELDED_ROUNDS = 4 }; /* rounds of other nodes' pre-votes for which a node yields */
 
-/* A longer time counts at once, a shorter one gradually, because one fast commit proves little. */
+/* Returns the updated estimate of a duration. A longer measurement counts at once and a shorter one
+ * gradually, because one fast commit proves little. */
 uint32_t patience_learn(uint32_t known_ms, mono_ms took)
 {
     uint32_t ms = (uint32_t)min_u64(took, PATIENCE_MS_MAX);
@@ -21,7 +22,8 @@ void patience_save_taken(struct raft *r)
     r->patience.save_began = r->now;
 }
 
-/* A commit that hung says nothing about the next ones. */
+/* Measures the save that has just finished, unless the disk is stalled: a commit that hung says
+ * nothing about the next ones. */
 void patience_saved(struct raft *r)
 {
     if (!r->disk_stalled) {
@@ -29,7 +31,7 @@ void patience_saved(struct raft *r)
     }
 }
 
-/* The requests for votes are sent when the node's own vote is durable. */
+/* Records when the vote requests leave, which is when this node's own vote is durable. */
 void patience_asked(struct raft *r)
 {
     r->patience.asked_at = r->now;
@@ -40,8 +42,8 @@ void patience_paused(struct raft *r)
     r->patience.save_began = r->patience.asked_at = r->now;
 }
 
-/* Once there is a leader, late answers do not count: they were not needed, and come from a node
- * that was paused or is the slowest. */
+/* Measures how long the reply `m` took. Replies are ignored once there is a leader, because they
+ * were not needed, and come from a node that was paused or is the slowest. */
 void patience_answered(struct raft *r, const struct raft_msg *m)
 {
     struct patience *p = &r->patience;
@@ -93,20 +95,23 @@ mono_ms patience_for_answers(const struct raft *r)
     return (mono_ms)r->patience.pre_ms * 3 / 2;
 }
 
-/* The candidate's disk is estimated by that of this node. */
+/* Adds the time of a save to patience_for_answers(). The candidate's disk is assumed to be as fast
+ * as this node's. */
 mono_ms patience_for_questions(const struct raft *r)
 {
     return patience_for_answers(r) + (mono_ms)r->patience.save_ms * 3 / 2;
 }
 
-/* How long a node keeps out of the way of another node's campaign. */
+/* Returns the milliseconds for which this node delays its own campaign in favor of another
+ * candidate. */
 mono_ms patience_for_candidate(const struct raft *r)
 {
     return r->config.election_timeout_ms / 4 + patience_for_questions(r);
 }
 
-/* The other candidate may be unable to win, and ask again and again. So this node gives way only
- * for a few rounds, and then has one whole round of its own. */
+/* Returns true if this node still yields to other pre-candidates. Another candidate may be unable
+ * to win and keep asking, so this node yields only for a few rounds, and then runs one whole round
+ * of its own. */
 bool patience_gives_way(struct raft *r)
 {
     struct patience *p = &r->patience;
@@ -133,7 +138,8 @@ mono_ms patience_for_entries(const struct raft *r)
     return patience_within(r, vote_takes(r) * 3 / 2);
 }
 
-/* Longer after terms without a leader. */
+/* Returns the milliseconds to allow for an election. The time grows after terms without a
+ * leader. */
 static mono_ms for_votes(const struct raft *r)
 {
     const struct patience *p = &r->patience;
@@ -151,9 +157,9 @@ mono_ms patience_within(const struct raft *r, mono_ms time)
     return max_u64(time, timeout);
 }
 
-/* This node has asked for votes, or given one. If a vote takes longer than an election timeout,
- * the node supports no other candidate until the result is known: a new term would end this
- * election. */
+/* Returns the time to allow for the vote that this node has just requested or granted. If that
+ * exceeds the election timeout, the node supports no other candidate meanwhile, because a new term
+ * would end this election. */
 uint32_t patience_vote_began(struct raft *r)
 {
     uint32_t time = (uint32_t)for_votes(r);

@@ -1,4 +1,5 @@
-/* The followers of a leader: its members, and removed ones that do not know it yet. */
+/* The leader's list of followers: the members, and removed members that have not learned of their
+ * removal yet. */
 #include <string.h>
 
 #include "base/minmax.h"
@@ -19,7 +20,8 @@ struct progress *peers_find(const struct raft *r, raft_id id)
 
 /* ---- The list ---- */
 
-/* The newest entry is sent first. If it is refused, the answer shows how much is missing. */
+/* Adds a follower. The newest entry is sent to it first, because a refusal then shows how much it
+ * lacks. */
 static void peer_add(struct raft *r, const struct raft_member *m)
 {
     r->peers = mem_grow(r->peers, r->peers_count, &r->peers_capacity, sizeof *r->peers);
@@ -32,7 +34,8 @@ static void peer_drop(struct raft *r, struct progress *p)
     *p = r->peers[--r->peers_count];
 }
 
-/* A removed member gets the log until it knows that it was removed. */
+/* Flags a follower as removed. It keeps getting the log for a limited time, until it learns of its
+ * removal. */
 static void peer_leaves(const struct raft *r, struct progress *p)
 {
     p->leaving = raft_in_force(r)->index;
@@ -47,7 +50,7 @@ void peers_sync(struct raft *r)
         struct progress *p = &r->peers[i - 1];
         const struct raft_member *member = membership_find(m, p->id);
         if (member && member->session != p->session) {
-            /* removed and added again: what it had before does not count (trap 12) */
+            /* removed and added again: its earlier progress does not count (trap 12) */
             peer_drop(r, p);
         } else if (member) {
             memcpy(p->address, member->address, sizeof p->address);
@@ -90,7 +93,7 @@ struct progress *peers_heard(struct raft *r, const struct raft_msg *m)
 {
     struct progress *p = r->state == RAFT_LEADER ? peers_find(r, m->from) : NULL;
 
-    /* Ignored: unknown senders (trap 21), members that were added again since (trap 12), and
+    /* Ignore unknown senders (trap 21), members that were added again since (trap 12), and sequence
      * numbers that were not sent in this term (rule 126). */
     if (!p || m->session != p->session || !answers_since(r, m, r->asked_after) ||
         m->stamp > r->now || (!m->reject && m->index > r->log.last)) {

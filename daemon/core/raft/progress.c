@@ -13,7 +13,8 @@ void progress_init(struct progress *p, const struct raft_member *m, raft_index n
         .next = next,
         .probed = next - 1,
         .moved = now,
-        .round_last = next - 1, /* the entries before the first one that it is sent */
+        /* the first round covers the entries before the first one to be sent */
+        .round_last = next - 1,
         .round_began = now,
         .window = mem_alloc(window_capacity * sizeof *p->window),
     };
@@ -52,7 +53,8 @@ void progress_probe_from(struct progress *p, raft_index next)
 
 void progress_probe(struct progress *p)
 {
-    /* A probe goes on where it was: `match` is 0 until the follower has answered this leader. */
+    /* A running probe continues where it was, because `match` is 0 until the follower has answered
+     * this leader. */
     progress_probe_from(p, (p->state == PROGRESS_PROBE ? p->probed : p->match) + 1);
 }
 

@@ -1,5 +1,5 @@
-/* The value that a majority has reached. Commit index, lease, silence and read rounds are found
- * in this way. */
+/* Finds the value that a majority of the voters has reached. This gives the commit index, the start
+ * of the lease, the last contact with a majority, and the confirmed reads. */
 #include "core/raft/internal.h"
 
 uint64_t quorum_of(uint64_t *values, uint32_t count, uint32_t quorum)

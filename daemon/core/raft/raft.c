@@ -1,4 +1,5 @@
-/* The core from outside: its life, the tables of events and messages, and the view. */
+/* The public interface of the core: creation and restart, the dispatch of events and messages, and
+ * the view. */
 #include "core/raft/raft.h"
 #include "base/err.h"
 #include "base/minmax.h"
@@ -61,10 +62,10 @@ int raft_restore_entry(struct raft *r, const struct raft_entry *entry)
     return 0;
 }
 
-/* Was this node always the only voter, as far as the log shows? Then no other node can have a
- * valid lease or claim. All memberships of the log are in memory, because there is no commit
- * index yet. Of the trimmed ones only the last is known, and a learner in it may have been a
- * voter before. */
+/* Returns true if this node was always the only voter, as far as the log shows, so that no other
+ * node can have a valid lease or claim. All memberships of the log are in memory, because there is
+ * no commit index yet. Of the trimmed ones only the last is known, and a learner in it may have
+ * been a voter before. */
 static bool was_always_alone(const struct raft *r)
 {
     for (uint32_t i = 0; i < r->memberships_count; i++) {
@@ -109,9 +110,10 @@ typedef void message_handler(struct raft *r, const struct raft_msg *m);
 
 static const struct message_row {
     message_handler *handle;
-    /* for messages of an earlier term: the answer tells the sender our term */
+    /* handles messages of an earlier term; an answer gives the sender our term */
     message_handler *stale;
-    bool any_term; /* handled in any term: its term may be a mere proposal, or over */
+    /* handled in any term, because the message's term may be only proposed, or already over */
+    bool any_term;
 } message_table[RAFT_MSG_TYPE_COUNT] = {
     [RAFT_MSG_PRE_VOTE] = {election_on_pre_vote, NULL, true},
     [RAFT_MSG_PRE_VOTE_REPLY] = {election_on_reply, NULL, true},
@@ -128,15 +130,15 @@ static const struct message_row {
     [RAFT_MSG_CLAIMS_LEFT] = {claims_on_left, NULL, true},
 };
 
-/* Only a leader sends these. */
+/* Returns true if `m` is of a type that only a leader sends. */
 static bool is_leaders(const struct raft_msg *m)
 {
     return m->type == RAFT_MSG_APPEND || m->type == RAFT_MSG_SNAPSHOT;
 }
 
-/* May this node take over the higher term of this message? Nodes outside the membership must not
- * raise it (trap 9). A leader may, even if it is unknown here: it may have been added after our
- * last entry, or its removal, which is our last entry, may never be committed. */
+/* Returns true if this node may adopt the higher term of `m`. Nodes outside the membership must not
+ * raise the term (trap 9). A leader may, even if it is unknown here: it may have been added after
+ * our last entry, or our last entry may be its removal, which may never be committed. */
 static bool may_raise_term(const struct raft *r, const struct raft_msg *m)
 {
     return is_leaders(m) || membership_find(raft_in_force(r), m->from);
@@ -259,8 +261,9 @@ static int on_persisted(struct raft *r, const struct raft_event *e)
     return 0;
 }
 
-/* After a pause all knowledge of other nodes is outdated. So the leader gives them time to
- * answer, and a follower gives its leader time (trap 33). */
+/* Restarts the timers after the process was paused, because all knowledge of other nodes is
+ * outdated. A leader gives its followers time to answer, and a follower gives its leader time (trap
+ * 33). */
 static int on_paused(struct raft *r, const struct raft_event *e)
 {
     (void)e;

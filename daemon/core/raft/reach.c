@@ -1,4 +1,4 @@
-/* What missing links between followers mean for a hand-over and for a change of the voters. */
+/* Checks whether missing links between followers prevent a handover or a change of the voters. */
 #include "base/err.h"
 #include "base/minmax.h"
 #include "core/raft/internal.h"
@@ -27,7 +27,8 @@ uint32_t reach_of(const struct raft *r, raft_id id)
     return mesh_reach(&r->mesh, MESH_NOW, &v, id);
 }
 
-/* It is not enough that this leader reaches them, because it may hand over before that stop. */
+/* Returns true if the voters other than `id` could elect a leader. It is not enough that this
+ * leader reaches them, because it may hand over before `id` stops. */
 bool reach_elects_without(const struct raft *r, enum mesh_age age, const struct raft_membership *m,
                           raft_id id)
 {
@@ -58,7 +59,9 @@ uint32_t reach_strands(const struct raft *r, raft_id id)
     return weight;
 }
 
-/* Names a link of this member. One that has only just gone down may be back at the next attempt. */
+/* Refuses with a reason that names a missing link of the member `id`, or returns 0 if it lacks
+ * none. Unless `is_lasting`, the code is -RD_ENOT_READY, because the link may be back at the next
+ * attempt. */
 static int refuse(const struct raft *r, const struct mesh_voters *v, raft_id id, bool is_lasting,
                   const char *text, struct raft_reason *why)
 {
@@ -76,7 +79,8 @@ static int refuse(const struct raft *r, const struct mesh_voters *v, raft_id id,
     return 0;
 }
 
-/* It has all entries when it stands, so it needs only a majority. */
+/* Returns true if the voter `id` reaches enough voters to be elected. A handover target has all
+ * entries when it stands, so it needs only a majority. */
 static bool could_lead(const struct raft *r, enum mesh_age age, const struct mesh_voters *v,
                        raft_id id)
 {
@@ -95,7 +99,7 @@ int reach_check_successor(const struct raft *r, raft_id id, struct raft_reason *
                         why);
 }
 
-/* 0: none. */
+/* Returns the first voter that reaches enough voters to be elected, or 0 if there is none. */
 static raft_id find_successor(const struct raft *r, enum mesh_age age, const struct mesh_voters *v)
 {
     for (uint32_t i = 0; i < v->count; i++) {
@@ -116,8 +120,9 @@ static bool weakens(const struct raft *r, enum mesh_age age, const struct mesh_v
                    mesh_tolerates(&whole, age, next, r->config.id));
 }
 
-/* A new voter raises the number of votes that are needed. Only "fewer failures than now" is
- * refused, so that a cluster with a missing link can still grow. */
+/* Checks that promoting the learner, which raises the number of votes needed, is safe with the
+ * missing links. It refuses only if the cluster would tolerate fewer failures than now, so that a
+ * cluster with a missing link can still grow. */
 int raft_check_links_of_learner(const struct raft *r, raft_id id, struct raft_reason *why)
 {
     struct mesh_voters v = able_voters(r, raft_in_force(r));

@@ -6,7 +6,7 @@
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
-/* Reads that wait for a round. If there are more, the oldest has to ask again. */
+/* The most reads that wait for a round. Beyond that, the oldest one has to be retried. */
 enum { READS_MAX = 4096 };
 
 static void answer(struct raft *r, const struct pending_read *read, int code)
@@ -62,8 +62,8 @@ static uint64_t value_ack_seq(const struct raft *r, raft_id voter, mono_ms now)
     return p ? p->ack_seq : UINT64_MAX;
 }
 
-/* Answer the reads whose round a majority has acknowledged. An earlier round may have brought a
- * lease, which serves them all. */
+/* Answers the reads whose round of heartbeats a majority has acknowledged. If an earlier round has
+ * brought a lease, answers all reads. */
 void read_check_round(struct raft *r)
 {
     if (r->reads_count == 0) {
@@ -88,8 +88,9 @@ static uint64_t value_speed(const struct raft *r, raft_id voter, mono_ms now)
     return UINT64_MAX - (p ? p->answer_ms : 0);
 }
 
-/* Steady readers never wait, if the lease is renewed in time. But each round wakes all followers,
- * so it begins only when a quarter of the lease and two round trips are left. */
+/* Returns true if the read lease should be renewed now, so that steady readers never wait. Each
+ * round wakes all followers, so it begins only when a quarter of the lease plus two round trips are
+ * left. */
 static bool wants_renewal(const struct raft *r, uint32_t lease)
 {
     mono_ms round_trip = UINT64_MAX - quorum_reached(r, value_speed, r->now);

@@ -73,8 +73,8 @@ static struct raft_msg *append_message(struct raft *r, struct progress *p, raft_
     return m;
 }
 
-/* A heartbeat refers to an entry that the follower has, so it is accepted even if it overtakes
- * an append. If that entry was trimmed here, it refers to none. */
+/* Sends a heartbeat that refers to an entry that the follower has, so that it is accepted even if
+ * it overtakes an append. If that entry was trimmed here, the heartbeat refers to no entry. */
 static void send_heartbeat(struct raft *r, struct progress *p)
 {
     raft_index prev = p->match >= r->log.base.index ? p->match : 0;
@@ -86,10 +86,10 @@ static void send_heartbeat(struct raft *r, struct progress *p)
     effects_send(r, false);
 }
 
-/* Did the follower get what was sent? A late answer proves nothing: link and disk may be slow,
- * and to send the entries again would slow them down further. So the leader asks, by an append
- * without entries that refers to the last entry sent and is delivered after it. A refusal shows
- * that entries were lost. An acknowledgement covers all of them. */
+/* Asks followers with overdue acknowledgements whether they got their entries. Resending would only
+ * slow down a slow link or disk further. So the leader sends an empty append that refers to the
+ * last entry sent and is delivered after it. A refusal shows that entries were lost, and an
+ * acknowledgement covers all of them. */
 static void ask_silent_peers(struct raft *r)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {
@@ -112,7 +112,7 @@ void replication_round(struct raft *r)
     r->round_at = r->now;
 }
 
-/* The regular heartbeat. A round for a read does not delay it. */
+/* Sends the regular heartbeat. An extra round for a read does not postpone it. */
 void replication_beat(struct raft *r)
 {
     r->heartbeat_deadline = r->now + r->config.heartbeat_ms;
@@ -123,12 +123,12 @@ void replication_beat(struct raft *r)
     }
 }
 
-/* The last entry that this member may get. A voter that the pending change demotes or removes
- * gets the change only when it is committed. Until then its vote may be needed to elect a
- * leader. With the change in its log it would refuse candidates that have a shorter log, and
- * would not stand itself, although thesis 4.2.2 allows it. A learner's vote may be needed, too, if
- * one voter holds its promotion. So it gets only committed entries until this term has a commit
- * (rule 109). */
+/* Returns the last index that may be sent to this member. A voter that the pending change demotes
+ * or removes gets the change only when it is committed, because its vote may be needed until then.
+ * With the change in its log, it would refuse candidates with a shorter log, and would not stand
+ * itself, although thesis 4.2.2 allows that. A learner's vote may be needed too, if one voter has
+ * its promotion. So a learner gets only committed entries until this term has a commit (rule
+ * 109). */
 static raft_index sendable(const struct raft *r, const struct progress *p)
 {
     const struct raft_membership *m = raft_in_force(r);
@@ -169,8 +169,8 @@ static void send_entries(struct raft *r, struct progress *p)
     effects_send(r, false);
 }
 
-/* Would a heartbeat tell it a new commit index? Not if the entry that it is known to have was
- * trimmed here. */
+/* Returns true if a heartbeat would give the follower a new commit index. It cannot if the last
+ * entry that the follower is known to have was trimmed here. */
 static bool commit_is_news(const struct raft *r, const struct progress *p)
 {
     raft_index known = min_u64(r->commit, p->match);
@@ -224,7 +224,7 @@ static void on_rejected(struct raft *r, struct progress *p, const struct raft_ms
 void replication_answered(struct raft *r, struct progress *p)
 {
     if (p->state == PROGRESS_SNAPSHOT && p->match >= r->log.base.index) {
-        progress_probe(p); /* it can go on with entries */
+        progress_probe(p); /* the follower can continue with entries */
     }
     progress_round(p, r->log.last, r->now);
     read_check_round(r);
@@ -238,7 +238,7 @@ void replication_on_reply(struct raft *r, const struct raft_msg *m)
         return;
     }
     if (m->reject) {
-        p->leaving_told = 0; /* it did not accept that message */
+        p->leaving_told = 0; /* the follower did not accept the message about its removal */
         on_rejected(r, p, m);
     } else if (progress_acked(p, m->index, r->config.inflight_msgs_max, r->now)) {
         mono_ms sent = mono_later(m->stamp, r->leader_since);

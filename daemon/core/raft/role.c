@@ -1,4 +1,4 @@
-/* Changes of the role: to follower, to candidate, and what a leader leaves behind. The election
+/* Transitions to follower and candidate, and the cleanup when a leader steps down. The election
  * itself is in election.c. */
 #include "core/raft/internal.h"
 
@@ -25,7 +25,8 @@ void role_timer_reset(struct raft *r)
 
 /* ---- Follower ---- */
 
-/* A hand-over that was sent has succeeded: the term is over, as it should be. */
+/* Ends a running handover because this node stops leading. It has succeeded if TimeoutNow was sent,
+ * and has failed otherwise. */
 static void end_hand_over(struct raft *r)
 {
     static const struct raft_reason none;
@@ -42,9 +43,9 @@ static void end_hand_over(struct raft *r)
 
 static void stop_leading(struct raft *r)
 {
-    /* Claims made under our lease may outlast our leadership. Until they expire, this node
-     * refuses votes, as the nodes that acknowledged it do. Its own T counts, because the lease
-     * may have been longer than the shortest T known now allows. */
+    /* Claims made under our lease may outlive our leadership. Until they expire, this node refuses
+     * votes, as do the nodes that acknowledged the lease. Its own election timeout counts, because
+     * the lease may have been longer than the shortest timeout known now allows. */
     mono_ms end = lease_end(r, r->config.election_timeout_ms, r->now);
 
     end_hand_over(r);
@@ -54,7 +55,7 @@ static void stop_leading(struct raft *r)
     r->led_until = r->now;
 }
 
-/* Each term has a vote of its own (trap 26). */
+/* Moves to a new term and clears the vote, because each term has its own vote (trap 26). */
 static void enter_term(struct raft *r, raft_term term)
 {
     patience_term_began(r);

@@ -1,4 +1,4 @@
-/* What has to become durable, and what happens when it is. */
+/* Hands the caller what has to become durable, and records when it is durable. */
 #include "core/raft/internal.h"
 
 void save_mark_hard(struct raft *r)

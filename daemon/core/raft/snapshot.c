@@ -38,7 +38,8 @@ raft_index raft_needed(const struct raft *r)
         const struct progress *p = &r->peers[i];
         bool answers = progress_heard_within(p, kept_ms, r->now);
         raft_index needs = p->state == PROGRESS_SNAPSHOT ? p->snapshot : p->match;
-        bool waits = p->state == PROGRESS_SNAPSHOT && p->snapshot == 0; /* takes any snapshot */
+        /* any snapshot will do for this follower */
+        bool waits = p->state == PROGRESS_SNAPSHOT && p->snapshot == 0;
         if (answers && !waits && needs < needed) {
             needed = needs;
         }
@@ -80,7 +81,7 @@ void snapshot_on_reply(struct raft *r, const struct raft_msg *m)
     if (m->reject || !m->done) {
         r->fx->snapshot = m;
     } else if (progress_acked(p, m->index, r->config.inflight_msgs_max, r->now)) {
-        replication_commit(r); /* it has exactly what was sent (trap 41) */
+        replication_commit(r); /* the follower has exactly what was sent (trap 41) */
     }
     replication_answered(r, p);
 }
@@ -116,7 +117,8 @@ void snapshot_on_piece(struct raft *r, const struct raft_msg *m)
         return; /* not a valid snapshot */
     }
     bool holds = rlog_holds(&r->log, m->index, m->log_term);
-    /* Another entry is committed here if `raftctl recover` was run on older data than ours. */
+    /* A different entry can be committed here if `raftctl recover` was run on older data than
+     * ours. */
     bool is_committed = m->index >= r->log.base.index && m->index <= r->commit;
     if (holds ? rlog_chain(&r->log, m->index) != m->chain : is_committed) {
         r->fx->diverged = true;

@@ -1,4 +1,5 @@
-/* When a leader gives way because it commits nothing, although a majority answers. */
+/* Decides when a leader gives up the leadership because it commits nothing, although a majority
+ * answers. */
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
@@ -10,7 +11,8 @@ void raft_set_stall_timeout(struct raft *r, uint32_t ms)
     r->stall_ms = ms;
 }
 
-/* Would it store what is on its way to it, if the link had more time? */
+/* Returns true if the follower answers and its disk is not stalled, so that it should store the
+ * entries in flight once they arrive. */
 static bool may_store(const struct raft *r, const struct progress *p)
 {
     return progress_heard_within(p, r->config.election_timeout_ms, r->now) &&
@@ -25,9 +27,9 @@ static uint64_t value_may_store(const struct raft *r, raft_id voter, mono_ms now
     return voter == r->config.id || (p && may_store(r, p));
 }
 
-/* The bytes on its link that can delay the next commit. If it lacks the next entry, later messages
- * wait behind the one that it needs. If not, any of them may fill a link that the followers share.
- * A single entry is sent however large it is. */
+/* Returns the bytes in flight to this follower that can delay the next commit. If it lacks the next
+ * entry, only its first message counts, because later ones wait behind that. Otherwise any of its
+ * messages may fill a link that the followers share. A single entry is sent however large it is. */
 static uint64_t bytes_in_the_way(const struct raft *r, const struct progress *p)
 {
     uint64_t first = p->window_count ? p->window[p->window_head].bytes : 0;
@@ -36,7 +38,8 @@ static uint64_t bytes_in_the_way(const struct raft *r, const struct progress *p)
     return p->match <= r->commit ? first : min_u64(p->window_bytes, most);
 }
 
-/* Unacknowledged messages need time on a slow link. That time is of no use without a majority. */
+/* Returns the milliseconds that the unacknowledged messages need on the slowest supported link.
+ * Returns 0 if no majority could store them, because waiting would not help. */
 static mono_ms time_on_the_way(const struct raft *r)
 {
     uint64_t bytes = 0;
@@ -48,8 +51,8 @@ static mono_ms time_on_the_way(const struct raft *r)
     return is_of_use ? bytes / LINK_BYTES_PER_MS : 0;
 }
 
-/* Does another voter that answers store what it is sent? If none does, no other leader could
- * commit more than this one. */
+/* Returns true if another voter answers and has stored uncommitted entries. If none has, no other
+ * leader could commit more than this one. */
 static bool has_storing_voter(const struct raft *r)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {

@@ -6,7 +6,7 @@
 
 enum { SCORES = 18 };
 
-struct scores { /* the first one that differs decides, and the higher one is better */
+struct scores { /* compared in order: the first score that differs decides, and higher is better */
     uint64_t of[SCORES];
 };
 
@@ -51,13 +51,14 @@ const struct successor *successor_choose(const struct successor *voters, uint32_
     const struct successor *best = NULL;
     struct scores highest = {{0}};
 
-    rd_assert(count < RAFT_VOTERS_MAX); /* the leader is none of them */
+    rd_assert(count < RAFT_VOTERS_MAX); /* the leader is not among them */
     for (const struct successor *v = voters; v < voters + count; v++) {
         const struct scores scores = scores_of(v, had_application);
 
         rd_assert(v->id != 0 && (!best || v->id != best->id));
         if (!best || is_better(&scores, &highest)) {
-            rd_assert(!best || v->can_be_elected || !best->can_be_elected); /* that comes first */
+            /* being electable ranks first */
+            rd_assert(!best || v->can_be_elected || !best->can_be_elected);
             best = v;
             highest = scores;
         }

@@ -1,5 +1,5 @@
-/* successor.h - which voter should lead next. Each hand-over without a named target uses this one
- * order, whatever its motive. Safety does not depend on it.
+/* successor.h - chooses the voter that should lead next. Every handover without a named target uses
+ * this ranking, whatever its reason. Safety does not depend on it.
  *
  * Pure: facts in, one voter out. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_CORE_RAFT_SUCCESSOR_H
@@ -9,31 +9,32 @@
 
 struct successor_host {    /* what a voter offers to the applications of the leader */
     uint64_t applications; /* a weight: more is better */
-    bool is_full;          /* its disk, so it would hand over again */
+    bool is_full;          /* its disk is full, so it would hand over again */
     bool is_drained;
-    uint32_t suspicions; /* so many of them have failed there */
-    bool has_lost;       /* one has ended there lately while it led, */
+    uint32_t suspicions; /* the number of applications that have failed there */
+    bool has_lost;       /* an application has recently ended there while the voter led */
     uint32_t lost_ms_ago;
-    uint64_t strays; /* the weight of those that no other voter has */
+    uint64_t strays; /* the weight of the applications that no other voter has */
     uint32_t priority;
 };
 
 struct successor { /* a voter that answers, and can write */
     raft_id id;
     bool can_be_elected; /* it reaches a majority */
-    bool has_space;      /* beyond raftd's reserve */
-    bool is_damaged;     /* its state on disk, so it could send no snapshot */
+    bool has_space;      /* it has disk space beyond raftd's reserve */
+    bool is_damaged;     /* its state on disk is damaged, so it could not send a snapshot */
     struct successor_host host;
-    uint32_t reach;    /* the voters that it could count on */
+    uint32_t reach;    /* the number of voters that it has links with */
     bool has_declined; /* it has just failed to take over, so it may be failing itself */
-    uint32_t strands;  /* the weight of the members that would have no leader */
+    uint32_t strands;  /* the weight of the members that would be cut off from it */
     bool has_asked;    /* the command was given there, so that host may be about to restart */
     uint64_t slowness; /* the time until it can lead, in steps */
     raft_index match;
 };
 
-/* Returns the best voter, or the first of equal ones; NULL: `count` is 0. `had_application`: this
- * leader had one. It has to go on then, even if only a drained voter can run it. */
+/* Returns the best voter, the first one in case of a draw, or NULL if `count` is 0.
+ * `had_application` means that this leader had an application, which has to keep running even if
+ * only a drained voter can run it. */
 const struct successor *successor_choose(const struct successor *voters, uint32_t count,
                                          bool had_application);
 

@@ -1,4 +1,5 @@
-/* The target of a hand-over: whether a voter can be one, and the facts by which successor.c chooses. */
+/* Checks whether a voter can be the target of a handover, and gathers the facts by which
+ * successor.c chooses one. */
 #include "base/minmax.h"
 #include "core/raft/internal.h"
 
@@ -19,15 +20,15 @@ static bool was_heard(const struct raft *r, const struct progress *p)
     return progress_answers(p) && r->now <= p->contact + target_window(r);
 }
 
-/* Is this leader too young to have heard all others? */
+/* Returns true if this node has not led for long enough to have heard all followers. */
 static bool is_young(const struct raft *r)
 {
     return r->now < r->leader_since + target_window(r);
 }
 
-/* Could the member still answer? A leader that was paused sent nothing and heard nothing
- * meanwhile, so a member is only silent if it was sent enough heartbeats. These are counted, not
- * timed, so the wait ends however late they are sent. */
+/* Returns true if it is too early to call the member silent. A paused leader sends and hears
+ * nothing, so a member is silent only after it was sent enough heartbeats. These are counted and
+ * not timed, so the wait ends however late they are sent. */
 static bool may_answer_yet(const struct raft *r, const struct progress *p)
 {
     return is_young(r) || p->beats < TRANSFER_HEARD_BEATS;
@@ -61,7 +62,8 @@ int target_check_silence(const struct raft *r, const struct progress *p, struct 
                        p->id, r->now - p->contact, target_window(r));
 }
 
-/* A hand-over to such a voter would hold the writes back, and then fail. */
+/* Refuses a target that cannot store entries now, because the handover would hold writes back and
+ * then fail. */
 static int check_ability(const struct raft *r, const struct progress *p, struct raft_reason *why)
 {
     static const char *const texts[RAFT_ABILITY_COUNT] = {
@@ -95,7 +97,8 @@ int target_check(const struct raft *r, raft_id id, struct raft_reason *why)
     return code ? code : reach_check_successor(r, id, why);
 }
 
-/* A node that has just failed to take over is chosen last, because it may be failing itself. */
+/* Returns true if this node has recently failed to take over. It is chosen last, because it may be
+ * failing itself. */
 static bool has_failed(const struct raft *r, raft_id id)
 {
     return id == r->transfer_failed &&
@@ -103,7 +106,8 @@ static bool has_failed(const struct raft *r, raft_id id)
                         TRANSFER_FAILED_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
 }
 
-/* Time for the missing entries, at the speed of its last round. */
+/* Estimates the milliseconds that the follower needs for its missing entries, at the speed of its
+ * last catch-up round. */
 static mono_ms time_for_rest(const struct raft *r, const struct progress *p)
 {
     uint64_t rest = r->log.last - p->match;
@@ -111,7 +115,8 @@ static mono_ms time_for_rest(const struct raft *r, const struct progress *p)
     return p->round_size > 0 ? rest * (p->round_took + 1) / p->round_size : rest;
 }
 
-/* Time to store an entry, or how long the current one has taken if that is longer. */
+/* Returns the follower's recent time to store an entry, or the time that the current entry has
+ * taken if that is longer. */
 static mono_ms time_to_store(const struct raft *r, const struct progress *p)
 {
     mono_ms waits = p->window_count ? r->now - p->moved : 0;
@@ -119,7 +124,8 @@ static mono_ms time_to_store(const struct raft *r, const struct progress *p)
     return max_u64(waits, p->append_ms);
 }
 
-/* The time to catch up and to store an entry, in steps, so that small differences do not count. */
+/* Returns the follower's time to catch up and store an entry, in steps of a quarter of the election
+ * timeout, so that small differences do not count. */
 static uint64_t slowness(const struct raft *r, const struct progress *p)
 {
     return (time_to_store(r, p) + time_for_rest(r, p)) / (r->config.election_timeout_ms / 4 + 1);
@@ -171,7 +177,7 @@ static bool is_listed(const raft_id ids[RAFT_VOTERS_MAX], raft_id id)
     return false;
 }
 
-/* May `t` go to this voter next? */
+/* Returns true if the handover `t` allows this voter as a target and has not tried it yet. */
 static bool is_left(const struct transfer *t, const struct progress *p)
 {
     return p->id != t->target && !is_listed(t->tried, p->id) &&
@@ -226,10 +232,10 @@ bool target_is_quicker(const struct raft *r, const struct progress *next, const 
     return successor_choose(both, 2, r->had_application)->id == next->id;
 }
 
-/* If more is under way than the window holds, some entries are always left to send, however fast
- * the target is. So it is enough if it could store the rest well before the deadline, at the
- * speed of its last round. That round must have brought entries, and the current one must not be
- * much slower. */
+/* Returns true if the target could store its missing entries well before the deadline, at the speed
+ * of its last round. That round must have brought entries, and the current one must not be much
+ * slower. This is needed under heavy load, when some entries are always left to send, however fast
+ * the target is. */
 bool target_keeps_up(const struct raft *r, const struct progress *p)
 {
     mono_ms left = left_until(r, r->transfer.deadline) * 3 / 4;

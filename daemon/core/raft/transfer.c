@@ -1,12 +1,12 @@
-/* Hand-over of the leadership (thesis 3.10). The target catches up while writes go on. Then new
- * writes wait, the leader gives up its lease and sends TimeoutNow. This cannot be taken back,
- * because the target may be elected at any later time in spite of the voters' refusals. So if
- * the hand-over fails, the old lease does not continue: a new term begins (trap 50). Before that,
- * the leader tries the other voters. All targets stand for one term, so at most one wins.
+/* Handover of the leadership (thesis 3.10). The target catches up while writes continue. Then new
+ * writes wait, and the leader gives up its lease and sends TimeoutNow. This cannot be taken back,
+ * because the target may be elected at any later time in spite of the voters' refusals. So if the
+ * handover fails, the old lease does not continue, and a new term begins (trap 50). Before that,
+ * the leader tries the other voters. All targets stand for the same term, so at most one wins.
  *
- * The successor makes no claim while one of ours is valid. So a planned hand-over first waits until
- * ours are about to end, while their clients still act. When the target is ready, the leader then waits
- * for its holders to stop their programs. Safety rests on neither wait. */
+ * The successor makes no claim while one of ours is valid. So a planned handover first waits until
+ * our claims are about to end, while their clients still act. When the target is ready, the leader
+ * waits for its holders to stop their programs. Safety depends on neither wait. */
 
 #include <string.h>
 
@@ -15,9 +15,10 @@
 #include "core/raft/internal.h"
 
 enum {
-    /* election timeouts for which a leader that gave way does not stand again */
+    /* election timeouts for which a leader that stepped down because of a stall does not stand
+     * again */
     STUCK_TIMEOUTS = 4,
-    /* The wait ends this long before the claims, which is about the time of the election. */
+    /* The wait ends this long before the claims do, which is about the duration of the election. */
     TRANSFER_LEAD_MS = 5,
 };
 
@@ -34,8 +35,9 @@ void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms)
     r->grace_ms = grace_ms;
 }
 
-/* The target has to store a term, and the others a vote, perhaps after another commit. If the
- * leader has not measured the target yet, it uses its own times. */
+/* Returns the milliseconds that the target gets to take over. It has to store a term, and the
+ * others a vote, perhaps after another commit. If the leader has not measured the target yet, it
+ * uses its own times. */
 static mono_ms takeover_time(const struct raft *r, const struct progress *p)
 {
     mono_ms known = patience_within(r, 3 * (mono_ms)p->append_ms);
@@ -46,7 +48,8 @@ static mono_ms takeover_time(const struct raft *r, const struct progress *p)
 
 /* ---- The phases ---- */
 
-/* Each phase begins here. */
+/* Enters a phase of the handover, and asserts its preconditions. All phase changes of a running
+ * leader go through here. */
 static void enter(struct raft *r, enum transfer_phase phase)
 {
     struct transfer *t = &r->transfer;
@@ -65,7 +68,7 @@ static void enter(struct raft *r, enum transfer_phase phase)
     case TRANSFER_STOP:
         rd_assert(before == TRANSFER_CATCH_UP && r->grace_ms && r->now < t->stop_by);
         break;
-    case TRANSFER_HOLD: /* a leader that gives way skips the earlier phases */
+    case TRANSFER_HOLD: /* a leader that cannot commit skips the earlier phases */
         rd_assert(before != TRANSFER_SENT && t->seq == 0);
         break;
     case TRANSFER_SENT: /* again for each further target */
@@ -88,7 +91,8 @@ void transfer_follow_clock(struct raft *r)
 
 /* ---- The wait for the claims, and for the programs ---- */
 
-/* The hand-over itself keeps half of the patience, and at least the time of an election. */
+/* Returns the latest end of the wait for the claims. The rest of the handover keeps half of the
+ * request's timeout, and at least the time of an election. */
 static mono_ms latest_start(const struct raft *r, uint32_t patience_ms)
 {
     const mono_ms kept =
@@ -97,7 +101,8 @@ static mono_ms latest_start(const struct raft *r, uint32_t patience_ms)
     return r->now + patience_ms - min_u64(kept, patience_ms);
 }
 
-/* After the programs, the hand-over keeps the time of two elections, or half of the patience. */
+/* Returns the time by which the programs must have stopped. The rest of the handover keeps the time
+ * of two elections, or half of the request's timeout if that is less. */
 static mono_ms latest_stop(const struct raft *r, const struct raft_transfer *request)
 {
     const mono_ms kept = 2 * takeover_time(r, peers_find(r, r->transfer.target));
@@ -106,7 +111,7 @@ static mono_ms latest_stop(const struct raft *r, const struct raft_transfer *req
            min_u64(kept, request->patience_ms / 2);
 }
 
-/* The target's time counts from the end of the wait. */
+/* Sets the end of the current wait, and the target's deadline, which counts from that end. */
 static void wait_until(struct raft *r, mono_ms end)
 {
     struct transfer *t = &r->transfer;
@@ -126,7 +131,7 @@ static void begin_wait(struct raft *r, uint32_t patience_ms)
     wait_until(r, r->now + left - min_u64(left, TRANSFER_LEAD_MS));
 }
 
-/* Cuts the waits to the time that this request has. */
+/* Shortens the handover's waits to fit the timeout of this request. */
 static void limit_waits(struct raft *r, const struct raft_transfer *request)
 {
     struct transfer *t = &r->transfer;
@@ -140,8 +145,9 @@ static void limit_waits(struct raft *r, const struct raft_transfer *request)
     }
 }
 
-/* During a slow stop, the other clients get claims again, until the stop ends at `end`. Returns the
- * end of the wait: these claims have to run out as the first ones did. */
+/* Lets the other clients get claims again during a slow stop of the programs, until the stop ends
+ * at `end`. Returns the end of the wait, which allows these claims to run out like the first
+ * ones. */
 static mono_ms resume_claims(struct raft *r, mono_ms end)
 {
     const mono_ms run_out = r->claim_told - min_u64(r->claim_told, TRANSFER_LEAD_MS);
@@ -150,8 +156,8 @@ static mono_ms resume_claims(struct raft *r, mono_ms end)
     return mono_later(end, mono_earlier(run_out, r->transfer.stop_by));
 }
 
-/* Sets the end of the wait for the programs, by the holders that are left. A holder learns of the
- * wait with its next renewal, and needs a moment for its release. */
+/* Sets the end of the wait for the programs, according to the holders that are left. A holder
+ * learns of the wait with its next renewal, and needs a moment to release its claim. */
 static void follow_holders(struct raft *r)
 {
     const struct transfer *t = &r->transfer;
@@ -162,8 +168,9 @@ static void follow_holders(struct raft *r)
     wait_until(r, is_slow ? resume_claims(r, stopped) : stopped);
 }
 
-/* Begins that wait, if there are any programs. At first other clients get no claims, because the
- * successor of a quick program would have to wait for them. */
+/* Begins the wait for the holders' programs to stop. Returns false if there are none, or no time is
+ * left. At first other clients get no claims, because the successor would have to wait for these
+ * even if the programs stop quickly. */
 static bool begin_stop(struct raft *r)
 {
     struct transfer *t = &r->transfer;
@@ -194,7 +201,8 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
     int code = joins ? 0 : change_gate(r, &why);
     if (code == 0 && !joins) {
         code = target ? target_check(r, target, &why) : target_choose(r, &t, &target, &why);
-        /* This leader still serves reads and renews leases. A successor could not begin to. */
+        /* Keep the leadership if no majority can write: this leader still serves reads and renews
+         * leases, but a successor could not begin to. */
         code = code ? code : ability_check(r, raft_in_force(r), &why);
     }
     if (code == 0 && !joins) {
@@ -213,10 +221,10 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
     effects_refuse(r, code, &why);
 }
 
-/* What this leader has sent is on other disks. A voter that has all of it can lead at once, so
- * the others need not wait for an election timeout. Writes are refused meanwhile. change_gate()
- * is not asked: a change that is not committed is also in the target's log, or the target is not
- * told to stand. */
+/* Starts an urgent handover. What this leader has sent is on other disks, and a voter that has all
+ * of it can lead without waiting for an election timeout. Writes are refused meanwhile.
+ * change_gate() is not needed, because the target is asked to stand only if its log has any
+ * uncommitted change too. */
 bool transfer_give_way(struct raft *r, const char *reason, uint64_t number)
 {
     mono_ms deadline = r->now + target_window(r);
@@ -243,7 +251,7 @@ void transfer_stand_back(struct raft *r, const char *reason)
     r->election_deadline += STUCK_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
 }
 
-/* ---- Going on ---- */
+/* ---- Advancing ---- */
 
 static void send_timeout_now(struct raft *r)
 {
@@ -263,13 +271,13 @@ static void send_timeout_now(struct raft *r)
     effects_send(r, false);
 }
 
-/* Does it have all entries, and lack only TimeoutNow? */
+/* Returns true if the target has all entries, and has not been sent TimeoutNow yet. */
 static bool is_ready(const struct raft *r, const struct progress *p)
 {
     return r->transfer.seq == 0 && p->match == r->log.last;
 }
 
-/* Ends the present phase, if its work is done. */
+/* Moves the handover to its next phase if the current one is complete. */
 static void advance_phase(struct raft *r, const struct progress *p)
 {
     switch (r->transfer.phase) {
@@ -304,7 +312,8 @@ void transfer_advance(struct raft *r)
 
 /* ---- The next target ---- */
 
-/* NULL: there is none. After the deadline, writes do not wait for one more voter to catch up. */
+/* Returns the next voter to try as the target, or NULL if there is none. After the deadline that
+ * voter must have all entries, so that writes do not wait for it to catch up. */
 static const struct progress *next_target(const struct raft *r)
 {
     const struct transfer *t = &r->transfer;
@@ -319,7 +328,8 @@ static const struct progress *next_target(const struct raft *r)
     return has_time || p->match == r->log.last ? p : NULL;
 }
 
-/* The phase stays, so a lease that has ended does not come back. */
+/* Makes `p` the target of the handover. The phase stays the same, so a lease that has ended does
+ * not come back. */
 static void turn_to(struct raft *r, const struct progress *p)
 {
     struct transfer *t = &r->transfer;
@@ -334,7 +344,8 @@ static void turn_to(struct raft *r, const struct progress *p)
     transfer_advance(r);
 }
 
-/* A disk that has just hung shows only now, while the target does not store its entries. */
+/* Switches to a quicker voter if the target is slow to store its entries. A disk that has just
+ * begun to hang shows only at this point. */
 static void leave_slow_target(struct raft *r, const struct progress *p)
 {
     const struct progress *next = p->match < r->log.last ? next_target(r) : NULL;
@@ -344,9 +355,10 @@ static void leave_slow_target(struct raft *r, const struct progress *p)
     }
 }
 
-/* ---- Coming to nothing ---- */
+/* ---- Failure ---- */
 
-/* The target has failed. The hand-over fails with it if there is no next one. */
+/* Handles a failed target: tries the next voter, or ends the handover with `code` if there is
+ * none. */
 static void fail(struct raft *r, int code, const struct raft_reason *why)
 {
     bool sent = r->transfer.phase == TRANSFER_SENT;
@@ -362,7 +374,8 @@ static void fail(struct raft *r, int code, const struct raft_reason *why)
     }
     enter(r, TRANSFER_NONE);
     effects_transfer_ended(r, code, why);
-    if (r->disk_stalled) { /* it could not save a new term: the others have to notice */
+    /* this node could not save a new term, so the others have to elect a leader */
+    if (r->disk_stalled) {
         role_follow(r, r->term, 0, "disk: a log commit is overdue, no node took over from term #",
                     r->term);
         return;

@@ -28,7 +28,7 @@ enum {
     RAFT_MEMBERS_MAX = 31,
     RAFT_VOTERS_MAX = 9,
     RAFT_TOMBSTONES_MAX = 64,
-    RAFT_ADDRESS_SIZE = 270,               /* with the NUL; as UNITS_ADDRESS_SIZE */
+    RAFT_ADDRESS_SIZE = 270,               /* including the NUL; the same as UNITS_ADDRESS_SIZE */
     RAFT_PAYLOAD_MAX = 1536 * 1024 + 4096, /* bytes of one payload: a request and its frame */
 };
 
@@ -46,8 +46,8 @@ struct raft_entry {
     struct blob *data; /* one reference owned by this struct; NULL when empty */
 };
 
-/* A committed point in the log, with the membership there. A log begins after a point, a state
- * is as of a point, and a snapshot is taken at one. */
+/* A committed position in the log, with the membership there. A log begins after a point, a state
+ * includes everything up to a point, and a snapshot is taken at a point. */
 struct raft_point {
     raft_index index;            /* 0: before the first entry */
     raft_term term;              /* of the entry at `index` */
@@ -56,14 +56,15 @@ struct raft_point {
     struct blob *membership;     /* its payload; one reference owned; NULL: none */
 };
 
-static inline void raft_point_done(struct raft_point *p) /* gives the reference back */
+/* Releases the point's reference to its membership, and clears the point. */
+static inline void raft_point_done(struct raft_point *p)
 {
     blob_unref(p->membership);
     *p = (struct raft_point){0};
 }
 
-/* The chain value of `entry`, given that of the entry before it (0 before the first). It is
- * stored on disk, so it must never change. */
+/* Returns the chain hash of `entry`, given the chain hash of the entry before it (0 before the
+ * first). The result is stored on disk, so the formula must never change. */
 uint64_t raft_chain_after(uint64_t chain_before, const struct raft_entry *entry);
 
 /* ---- Membership (thesis section 4) ---- */
@@ -75,8 +76,8 @@ struct raft_member {
     enum raft_role role;
     bool auto_promote; /* learner: becomes a voter when it has caught up */
     struct uuid store; /* the data directory this id is bound to */
-    /* index of the entry that added it: a member that was removed and added again has another
-     * one */
+    /* index of the entry that added the member; it differs after the member is removed and added
+     * again */
     raft_index session;
     char address[RAFT_ADDRESS_SIZE]; /* host:port that the others dial */
 };
@@ -95,10 +96,10 @@ struct raft_membership {
     struct raft_tombstone tombstones[RAFT_TOMBSTONES_MAX];
 };
 
-/* Can a member acknowledge a write now? From the best to the worst. ability.c has the rule. */
+/* Whether a member can acknowledge a write now, from best to worst. ability.c has the rule. */
 enum raft_ability {
     RAFT_SOUND,
-    RAFT_LOW, /* it can, but only until the reserve of its disk is used up */
+    RAFT_LOW, /* can write, but only until the reserve of its disk is used up */
     RAFT_BEHIND,
     RAFT_NEEDS_SNAPSHOT,
     RAFT_STALLED, /* its disk hangs, or is full */
@@ -111,18 +112,18 @@ static inline bool raft_can_write(enum raft_ability ability)
     return ability <= RAFT_LOW;
 }
 
-struct raft_tally { /* of voters */
+struct raft_tally { /* counts of voters by their ability */
     uint32_t reachable;
-    uint32_t able;  /* raft_can_write() */
-    uint32_t sound; /* only these are a reserve for a failure */
+    uint32_t able;  /* those for which raft_can_write() holds */
+    uint32_t sound; /* fully healthy; only these count as a reserve for a failure */
 };
 void raft_tally_add(struct raft_tally *t, enum raft_ability ability);
 
-/* A wanted change. It changes the voters by at most one server (thesis 4.1). */
+/* The kinds of membership change. Each changes the voters by at most one server (thesis 4.1). */
 enum raft_change_kind {
     RAFT_CHANGE_ADD = 1, /* always as a learner (thesis 4.2.1) */
     RAFT_CHANGE_PROMOTE, /* learner to voter */
-    RAFT_CHANGE_DEMOTE,  /* voter to learner, and it stays one */
+    RAFT_CHANGE_DEMOTE,  /* voter to learner, without automatic promotion */
     RAFT_CHANGE_REMOVE,
     RAFT_CHANGE_ADDRESS, /* new address; a member that had it gets the old one in exchange */
     RAFT_CHANGE_TAKE_UP, /* an invitation gets a store, and is a member from then on */
@@ -134,8 +135,8 @@ enum raft_change_kind {
 struct raft_change {
     enum raft_change_kind kind;
     raft_id id;
-    /* Even if too few voters could write afterwards. PROMOTE: even if it has not caught up, but
-     * not if too few would answer */
+    /* Make the change even if too few voters could write afterwards. PROMOTE: also if the learner
+     * has not caught up, but not if too few voters would answer. */
     bool force;
     /* A change of the voters waits until a majority of the new ones has stored this entry.
      * 0: it does not wait. RAFT_TRIAL_WANTED: there is no such entry yet */
@@ -154,7 +155,7 @@ struct raft_reason {
     uint64_t numbers[RAFT_REASON_NUMBERS];
 };
 
-/* Fills in the reason, and returns the code. */
+/* Fills in `why` with the text and its three numbers, and returns `code`. */
 static inline int raft_refuse(struct raft_reason *why, int code, const char *text, uint64_t a,
                               uint64_t b, uint64_t c)
 {
@@ -233,20 +234,21 @@ struct raft_msg {
     uint64_t offset; /* bytes of the snapshot before this piece, or received */
     bool done;
     bool reject;
-    bool behind; /* not sent: this message must not overtake earlier ones */
+    bool behind; /* local only: this message must not overtake earlier ones */
     /* The leader asked for this election: voters ignore the lease (thesis 4.2.3). In TIMEOUT_NOW:
      * the leader has chosen the receiver, and no request has named it. */
     bool transfer;
-    uint32_t motive;  /* of the hand-over behind a TIMEOUT_NOW or VOTE. The core ignores it */
-    uint32_t subject; /* of that motive: a hash of the name of an application, or 0 */
-    uint32_t moves;   /* TIMEOUT_NOW: the count of the brake. The core ignores it, too */
+    /* reason for the handover that caused a TIMEOUT_NOW or VOTE; the core ignores it */
+    uint32_t motive;
+    uint32_t subject; /* what that reason refers to: a hash of an application's name, or 0 */
+    uint32_t moves;   /* TIMEOUT_NOW: consecutive moves, for the back-off; the core ignores it */
     uint32_t hold_ms; /* earlier claims may be valid for this long on the receiver's clock */
     struct raft_entry *entries; /* owned, with one reference per payload; NULL when none */
     uint32_t entries_count;
     struct blob *data; /* SNAPSHOT: the piece; one reference owned */
 };
 
-/* Free what the message owns. */
+/* Frees the entries and data that the message owns. */
 void raft_msg_done(struct raft_msg *m);
 
 #endif
