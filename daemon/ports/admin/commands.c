@@ -66,7 +66,8 @@ static uint32_t timeout_of(const struct admin_request *r)
     return min_u32(r->timeout_ms, ADMIN_TIMEOUT_MAX_MS);
 }
 
-/* `raftctl wait` sends the same request as a sidecar, but with `force`. */
+/* Returns true if the request identifies its client as a sidecar. `raftctl wait` sends the same
+ * watch as a sidecar, but with `force`, and does not count. */
 static bool shows_sidecar(enum admin_kind kind, const struct admin_request *r)
 {
     return kind >= ADMIN_CONTESTANT && !(kind == ADMIN_WATCH && r->force);

@@ -1,4 +1,4 @@
-/* The socket, and its connections: accepted, drained and freed. */
+/* Opens the admin socket, and accepts, drains and frees its connections. */
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -17,14 +17,15 @@ static bool is_answered(const struct admin_conn *c)
     return c->calls_open == 0 && c->out_sent == c->out.size;
 }
 
-/* Watches end when the client closes its side, but not when this raftd does. */
+/* Returns true if the connection has to stay open for its watches during a shutdown. Watches end
+ * when the client closes its sending side, but not when admin_drain() has closed it. */
 static bool goes_on(const struct admin_conn *c)
 {
     return c->admin->draining && c->watches_open + c->streams_open > 0;
 }
 
-/* After the replies, it reads again where a limit is no longer reached, and closes connections that
- * are done. */
+/* Sends the queued replies, resumes reading where a limit is no longer reached, and closes the
+ * connections that are finished. */
 void admin_flush(struct admin *a)
 {
     replies_flush(a);
@@ -45,7 +46,7 @@ static void refuse_connection(int fd, const char *why)
     struct buf reply = BUF_INIT;
 
     if (admin_reply_put(&reply, 0, -RD_ETOO_LARGE, false, 0, why, NULL, 0) == 0) {
-        /* into an empty socket buffer; a lost reply does not matter */
+        /* The socket buffer is empty, and a lost reply does not matter. */
         (void)send(fd, reply.data, reply.size, MSG_NOSIGNAL);
     }
     buf_done(&reply);

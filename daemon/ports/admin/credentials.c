@@ -5,7 +5,8 @@
 
 #include "base/mem.h"
 
-/* A process may be in up to 65,536 groups (NGROUPS_MAX), so ask the kernel for the size. */
+/* Stores the peer's supplementary groups in `out`. It first asks the kernel for the size, because a
+ * process may be in up to 65,536 groups (NGROUPS_MAX). */
 static void groups_get(int fd, struct credentials *out)
 {
     socklen_t size = 0;

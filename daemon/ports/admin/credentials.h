@@ -1,6 +1,6 @@
 /* credentials.h - the user at the other end of the admin socket, and what this user may do.
  *
- * The kernel tells uid, pid and groups as they were when the client connected (unix(7)).
+ * The kernel reports uid, pid and groups as they were when the client connected (unix(7)).
  * Threads: loop thread only. Ownership: credentials own their groups until credentials_done(). */
 #ifndef RAFTD_PORTS_ADMIN_CREDENTIALS_H
 #define RAFTD_PORTS_ADMIN_CREDENTIALS_H
@@ -9,9 +9,9 @@
 #include <sys/types.h>
 
 enum admin_permission {
-    ADMIN_DENY = 0,   /* a row without a permission: always refused */
-    ADMIN_ASK = 1,    /* every local user: which node leads */
-    ADMIN_CHANGE = 2, /* data and changes: root, the daemon's own user, the group */
+    ADMIN_DENY = 0,   /* a command without a permission: always refused */
+    ADMIN_ASK = 1,    /* every local user, for example to ask which node leads */
+    ADMIN_CHANGE = 2, /* privileged users: root, the daemon's own user, the [admin] group */
 };
 
 struct credentials {
@@ -28,8 +28,9 @@ struct credentials_policy { /* users that may make changes, besides root */
     gid_t group;
 };
 
-/* Asks the kernel. 0, or -errno: close the connection; there is nothing to free. Without
- * SO_PEERGROUPS in the kernel there are no supplementary groups. */
+/* Gets the credentials of the peer of a Unix socket from the kernel. Returns 0, or -errno, in which
+ * case there is nothing to free and the caller should close the connection. A kernel without
+ * SO_PEERGROUPS reports no supplementary groups. */
 int credentials_get(int fd, struct credentials *out);
 void credentials_done(struct credentials *c);
 

@@ -19,26 +19,28 @@ enum {
     ADMIN_REQUESTS_MAX = 256,  /* per turn, of all connections; the others wait for the next turn */
     ADMIN_WATCHES_MAX = 4,     /* per connection */
     ADMIN_SMALL_INPUT = 1024,  /* bytes. Such a client may have one call beyond ADMIN_OPEN_MAX */
-    ADMIN_SIDECARS_SURE = 256, /* have room, however few descriptors there are */
+    ADMIN_SIDECARS_SURE = 256, /* sidecars that are accepted however few descriptors there are */
     ADMIN_GUESTS_MAX = 256,
-    ADMIN_GUESTS_PER_UID = 64, /* of one user without permission for changes */
-    ADMIN_USERS = 4096,        /* users are counted in a table, so two may share a number */
-    ADMIN_BACKLOG = 4096,      /* after a restart, all sidecars connect at once */
+    ADMIN_GUESTS_PER_UID = 64, /* overflow connections of one unprivileged user */
+    ADMIN_USERS = 4096,   /* size of the table of counts per uid; two users may share an element */
+    ADMIN_BACKLOG = 4096, /* after a restart, all sidecars connect at once */
     ADMIN_REFUSAL_SIZE = 192,
     ADMIN_OUTPUT_MAX = 8 << 20,     /* unread replies: above it, the client is disconnected */
     ADMIN_OUTPUT_PAUSE = 256 << 10, /* unread replies: above it, no more requests are read */
-    /* Large output buffers of connections with streams. Above it, no events are sent, and such a
-     * connection is closed if its client reads nothing for ADMIN_CROWDED_MS. */
+    /* Limit for the large output buffers of all connections with streams. Above it, no events are
+     * sent, and such a connection is closed if its client reads nothing for ADMIN_CROWDED_MS. */
     ADMIN_STREAM_BYTES_MAX = 64 << 20,
     ADMIN_CROWDED_MS = 1000,
-    ADMIN_READ_SIZE = 64 << 10, /* one recv */
-    /* from users without permission for changes, whose requests are small */
+    ADMIN_READ_SIZE = 64 << 10, /* bytes per recv() */
+    /* The largest frame from an unprivileged user, whose requests are small. */
     ADMIN_ASK_FRAME_MAX = 16 << 10,
-    ADMIN_ASK_BUFFER_SIZE = 4 << 10, /* one recv from them, and a buffer that is kept for them */
-    ADMIN_ASK_UNREAD_MAX = 64 << 20, /* buffers of all those whose socket is full */
+    /* unprivileged users: bytes per recv(), and of a retained buffer */
+    ADMIN_ASK_BUFFER_SIZE = 4 << 10,
+    ADMIN_ASK_UNREAD_MAX = 64 << 20, /* all buffers of unprivileged clients whose socket is full */
     ADMIN_ENDING_MS = 3000,          /* time for a client to read why it is disconnected */
-    ADMIN_LOG_LINES_MAX = 20,        /* on misbehaving clients, per second; more are only counted */
-    ADMIN_TIMEOUT_DEFAULT_MS = 10000, /* for a request without a time-out */
+    /* lines about misbehaving clients per second; more are only counted */
+    ADMIN_LOG_LINES_MAX = 20,
+    ADMIN_TIMEOUT_DEFAULT_MS = 10000, /* for a request without a timeout */
     ADMIN_TIMEOUT_MAX_MS = 3600 * 1000,
 };
 
@@ -57,7 +59,7 @@ struct admin_conn {
     struct origin origin;
     bool may_change;
     bool is_guest;
-    bool has_spoken; /* raftd has read from it */
+    bool has_spoken; /* raftd has received data on this connection */
     bool dirty;      /* has output for admin_flush() */
     bool blocked;    /* the socket is full; write_event is set */
     bool queued;     /* `in` may have whole frames for admin_take() */
@@ -72,10 +74,10 @@ struct admin_conn {
     struct buf out;
     /* the part of `out` that was sent; always less than half of it while `blocked` */
     size_t out_sent;
-    size_t stream_bytes; /* its part of admin->stream_bytes */
-    size_t unread_bytes; /* its part of admin->unread_bytes */
+    size_t stream_bytes; /* this connection's share of admin->stream_bytes */
+    size_t unread_bytes; /* this connection's share of admin->unread_bytes */
     LIST_HEAD(, admin_call) calls;
-    const struct admin_call *waits_for; /* no request is taken until this one is answered */
+    const struct admin_call *waits_for; /* no request is taken until this call is answered */
     uint32_t calls_open;                /* without watches */
     uint32_t watches_open, streams_open;
 };
@@ -83,9 +85,9 @@ struct admin_conn {
 struct admin_call {
     LIST_ENTRY(admin_call) link; /* conn->calls */
     struct admin_conn *conn;
-    uint64_t id;         /* as the client numbered it */
-    uint64_t token;      /* as the server numbered it */
-    struct call *native; /* NULL: the server answers it */
+    uint64_t id;         /* the client's number for the request */
+    uint64_t token;      /* the server's number for the request */
+    struct call *native; /* the engine's call; NULL if the server answers the request */
     const void *detail;
     enum admin_kind kind;
 };
@@ -96,11 +98,11 @@ struct admin_counts {
 
 struct admin_places {
     struct client_limit limits[ADMIN_LIMITS];
-    const char *advice;              /* for more sidecars */
+    const char *advice;              /* tells the operator how to allow more sidecars */
     uint64_t descriptors;            /* client_limit_descriptors() */
-    TAILQ_HEAD(, admin_conn) guests; /* the first one has been silent for the longest time */
+    TAILQ_HEAD(, admin_conn) guests; /* overflow connections, longest silent first */
     struct admin_counts all;
-    struct admin_counts of_user[ADMIN_USERS]; /* without permission for changes */
+    struct admin_counts of_user[ADMIN_USERS]; /* counts only unprivileged connections */
 };
 
 struct admin {
@@ -113,8 +115,9 @@ struct admin {
     LIST_HEAD(, admin_conn) conns, stalled, doomed;
     struct admin_places places;
     TAILQ_HEAD(, admin_conn) dirty;
-    TAILQ_HEAD(, admin_conn) queue; /* requests are taken from these next, in this order */
-    struct mem_cache blocks;        /* of calls */
+    /* connections with buffered requests, in the order of service */
+    TAILQ_HEAD(, admin_conn) queue;
+    struct mem_cache blocks; /* memory for struct admin_call */
     uint64_t conns_ever;
     uint32_t conns_count;
     uint32_t conns_queued;
@@ -131,45 +134,56 @@ struct admin {
 
 /* ---- replies.c ---- */
 
-/* Counts the new call against the limits. */
+/* Creates a call for a request, and counts it against the limits on open requests. */
 struct admin_call *admin_call_open(struct admin_conn *c, uint64_t id, enum admin_kind kind);
 void admin_call_close(struct admin_call *call);
-/* A reply to a request that has no call. */
+/* Queues the reply to a request for which no call was opened. */
 void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *why,
                       const char *json);
-/* The input cannot be parsed further: send the reason, then close the connection. */
+/* Logs and sends the reason why the input cannot be parsed, and then closes the connection. */
 void admin_conn_end(struct admin_conn *c, int code, const char *why);
-/* The same without a line in the log. */
+/* Sends an error reply and then closes the connection, without logging. */
 void admin_conn_dismiss(struct admin_conn *c, int code, const char *why);
 void admin_conn_doom(struct admin_conn *c);
-bool admin_is_crowded(const struct admin *a); /* see ADMIN_STREAM_BYTES_MAX */
-/* May a line on a client be logged now? The limit keeps a misbehaving client from filling the
- * log. True: `*dropped` lines before it were suppressed. */
+/* Returns true if the output buffers of all streams exceed ADMIN_STREAM_BYTES_MAX. */
+bool admin_is_crowded(const struct admin *a);
+/* Returns true if a line about a client may be logged now, and then stores the number of suppressed
+ * lines in `*dropped`. The limit keeps a misbehaving client from filling the log. */
 bool admin_may_log(struct admin *a, uint64_t *dropped);
-void replies_write_cb(evutil_socket_t fd, short what, void *conn); /* the socket can take more */
+/* Continues sending when the socket is writable again, and handles the timeout of that wait. */
+void replies_write_cb(evutil_socket_t fd, short what, void *conn);
 void replies_flush(struct admin *a);
 
 /* ---- places.c ---- */
 
 void places_init(struct admin *a, const struct admin_config *config);
-bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE]); /* false: there is none */
-void places_set_rights(struct admin_conn *c, bool may_change);        /* it keeps its place */
+/* Admits a new connection as a resident or as an overflow connection. Returns false, with the
+ * reason in `why`, if the limits allow neither. */
+bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE]);
+/* Changes whether the connection is privileged, and updates the counts. It stays admitted. */
+void places_set_rights(struct admin_conn *c, bool may_change);
 void places_leave(struct admin_conn *c);
-void places_note_request(struct admin_conn *c, bool renews);   /* a guest may become a resident */
-void places_refuse_sidecar(struct admin_conn *c, uint64_t id); /* this request of a guest */
+/* Records that the connection has sent a request. An overflow connection becomes a resident if
+ * there is room now, and otherwise the most recently active overflow connection. */
+void places_note_request(struct admin_conn *c, bool renews);
+/* Refuses request `id`, because it would make an overflow connection a sidecar. Also closes the
+ * connection, unless it has open calls. */
+void places_refuse_sidecar(struct admin_conn *c, uint64_t id);
 void places_reach(struct admin *a, enum admin_limit limit);
 
-/* requests.c: the socket is readable. Reads, and does nothing else. */
+/* requests.c: buffers input when the socket is readable. admin_take() parses it later. */
 void requests_read_cb(evutil_socket_t fd, short what, void *conn);
-/* requests.c: read again if no limit is reached any more. */
+/* requests.c: resumes a paused connection if no limit is reached any more. */
 void requests_go_on(struct admin_conn *c);
-void requests_dequeue(struct admin_conn *c); /* does nothing if it is not in the queue */
+/* Removes the connection from the queue of admin_take(), if it is queued. */
+void requests_dequeue(struct admin_conn *c);
 
-/* native.c: takes the blobs of the request. */
+/* native.c: starts a request about keys, leases or locks in the call engine. Takes ownership of the
+ * request's blobs. */
 void admin_native_run(struct admin_call *call, const struct method *method,
                       struct admin_request *r);
 
-/* commands.c: runs or refuses a decoded request, which stays the caller's. */
+/* commands.c: runs or refuses a decoded request. The caller still owns the request. */
 void admin_command_run(struct admin_conn *c, struct admin_request *request);
 
 #endif

@@ -1,4 +1,5 @@
-/* The places of connections: which one may stay as a sidecar, and which one is only a guest. */
+/* Admits connections, and decides which may stay as sidecars (residents) and which are only
+ * overflow connections for short commands. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,7 +8,7 @@
 #include "ports/admin/internal.h"
 
 enum {
-    /* Its connection, two for its control group, and one for a holder that returns. */
+    /* One for the connection, two for its control group, and one for a holder that reconnects. */
     DESCRIPTORS_PER_SIDECAR = 4,
     WATCHES_PER_SIDECAR = 2,
     WATCHES_MIN = 10000,
@@ -94,7 +95,8 @@ void places_set_rights(struct admin_conn *c, bool may_change)
     count(c, 1);
 }
 
-/* An eighth of each kind of place is kept for users with permission for changes. */
+/* Returns how much of a limit applies to this connection. An eighth of each limit is reserved for
+ * privileged users. */
 static uint64_t share_of(const struct admin_conn *c, enum admin_limit limit)
 {
     const uint64_t all = c->admin->places.limits[limit].value;
@@ -104,8 +106,9 @@ static uint64_t share_of(const struct admin_conn *c, enum admin_limit limit)
 
 /* ---- Residents ---- */
 
-/* A new descriptor has the lowest free number. So a high one shows that other clients, such as
- * those of the [api] port, have the rest. */
+/* Returns true if too few descriptors are left for another resident. A new descriptor has the
+ * lowest free number, so a high number shows that other clients, such as those of the [api] port,
+ * use the rest. */
 static bool lacks_descriptors(const struct admin_conn *c)
 {
     const struct admin_places *p = &c->admin->places;
@@ -119,7 +122,9 @@ static bool user_is_full(struct admin_conn *c)
            counts_of_user(c)->residents >= c->admin->places.limits[ADMIN_LIMIT_USER].value;
 }
 
-/* After a restart, sidecars that were refused before may connect sooner than the holders. */
+/* Returns true if there is room for the connection as a resident. The limit is doubled for a client
+ * that renews a lease, because after a restart, sidecars that were refused before may connect
+ * sooner than the holders. */
 static bool may_reside(struct admin_conn *c, bool renews)
 {
     const uint64_t most = share_of(c, ADMIN_LIMIT_SIDECARS) * (renews ? 2 : 1);
@@ -151,21 +156,23 @@ void places_refuse_sidecar(struct admin_conn *c, uint64_t id)
                    is_user ? " of this user" : "",
                    is_user ? counts_of_user(c)->residents : p->all.residents,
                    p->limits[limit].advice);
-    if (c->calls_open > 0) { /* their outcome would be unknown if the connection ended */
+    /* the outcome of these calls would be unknown if the connection ended */
+    if (c->calls_open > 0) {
         admin_conn_reply(c, id, -RD_ETOO_LARGE, why, "");
     } else {
         admin_conn_dismiss(c, -RD_ETOO_LARGE, why);
     }
 }
 
-/* ---- Guests ---- */
+/* ---- Overflow connections ---- */
 
 static bool is_idle(const struct admin_conn *c)
 {
     return !c->doomed && !c->ending && c->calls_open == 0 && c->in.size == 0 && c->out.size == 0;
 }
 
-/* A program may keep a connection without ever showing that it is a sidecar. */
+/* Closes the overflow connection that has been idle for the longest time, and returns false if none
+ * is idle. A program may keep a connection open without ever identifying itself as a sidecar. */
 static bool dismiss_idle_guest(struct admin *a)
 {
     struct admin_conn *c;
@@ -181,7 +188,8 @@ static bool dismiss_idle_guest(struct admin *a)
     return false;
 }
 
-/* The limit that keeps this guest out; 0: none. */
+/* Returns the value of the limit that forbids this further overflow connection, or 0 if none
+ * does. */
 static uint64_t guests_reached(struct admin_conn *c)
 {
     const uint64_t most = share_of(c, ADMIN_LIMIT_COMMANDS);

@@ -113,7 +113,8 @@ static void log_closed(struct admin_conn *c, const char *why)
     }
 }
 
-/* A buffer keeps its memory until all of it is sent. */
+/* Updates the connection's share of admin->stream_bytes. It counts the capacity, because a buffer
+ * keeps its memory until all of it is sent. */
 static void count_stream_bytes(struct admin_conn *c)
 {
     bool counts = !c->doomed && c->out.capacity > ADMIN_OUTPUT_PAUSE &&
@@ -124,7 +125,8 @@ static void count_stream_bytes(struct admin_conn *c)
     c->admin->stream_bytes += c->stream_bytes;
 }
 
-/* Each local user can open thousands of connections, and read none of them. */
+/* Updates the connection's share of admin->unread_bytes. The total is limited, because each local
+ * user could open thousands of connections and read from none of them. */
 static void count_unread_bytes(struct admin_conn *c)
 {
     c->admin->unread_bytes -= c->unread_bytes;
@@ -231,7 +233,7 @@ void admin_conn_dismiss(struct admin_conn *c, int code, const char *why)
     c->ends_at = mono_now_ms() + ADMIN_ENDING_MS;
     (void)event_del(c->read_event);
     if (c->blocked) {
-        conn_wait_writable(c); /* it waits already, but with another time limit */
+        conn_wait_writable(c); /* restarts the wait with the new time limit */
     }
 }
 
@@ -241,8 +243,8 @@ void admin_conn_end(struct admin_conn *c, int code, const char *why)
     admin_conn_dismiss(c, code, why);
 }
 
-/* A slow client may never have read everything, so the part that it has read is dropped. Each
- * byte is moved at most once for each byte sent. */
+/* Drops the sent part of the output buffer once it is at least half of the content, because a slow
+ * client may never let the buffer become empty. At most one byte is moved for each byte sent. */
 static void conn_trim_output(struct admin_conn *c)
 {
     if (c->out_sent >= c->out.size - c->out_sent) {

@@ -11,7 +11,9 @@
 
 /* ---- Pauses ---- */
 
-/* Without a quorum each sidecar has an open call, and an operator still needs `status`. */
+/* Returns true if a limit forbids taking more requests from the connection. A client with little
+ * input may have one call beyond ADMIN_OPEN_MAX, because without a quorum each sidecar has an open
+ * call, and an operator still needs `status`. */
 static bool must_pause(const struct admin_conn *c)
 {
     const bool has_its_share = c->calls_open > 0 || c->in.size > ADMIN_SMALL_INPUT;
@@ -21,7 +23,8 @@ static bool must_pause(const struct admin_conn *c)
            c->out.size - c->out_sent > ADMIN_OUTPUT_PAUSE;
 }
 
-/* A connection whose input has ended is never paused. */
+/* Stops or resumes reading from the connection. A connection whose input has ended is never
+ * paused. */
 static void conn_set_paused(struct admin_conn *c, bool paused)
 {
     if (c->paused == paused) {
@@ -109,8 +112,8 @@ static uint32_t conn_take(struct admin_conn *c, uint32_t most)
 
 /* ---- Turns ---- */
 
-/* A new guest goes first. Otherwise a crowd of refused sidecars would keep all places of guests
- * while it waits for its turn. */
+/* Adds the connection to the queue of admin_take(). A new overflow connection goes first, because
+ * otherwise many sidecars that wait to be refused would occupy all overflow connections. */
 static void conn_enqueue(struct admin_conn *c)
 {
     struct admin *a = c->admin;
@@ -136,7 +139,8 @@ void requests_dequeue(struct admin_conn *c)
     }
 }
 
-/* Takes requests of one connection. Returns their number. */
+/* Runs up to `most` requests of one connection, and then requeues, pauses or resumes the
+ * connection. Returns the number of requests. */
 static uint32_t conn_visit(struct admin_conn *c, uint32_t most)
 {
     requests_dequeue(c);
@@ -174,7 +178,8 @@ bool admin_has_work(const struct admin *a)
     return !TAILQ_EMPTY(&a->queue);
 }
 
-/* Data from before the pause comes first. */
+/* Resumes a paused connection if no limit is reached. Input that was buffered before the pause is
+ * handled before more is read. */
 void requests_go_on(struct admin_conn *c)
 {
     if (!c->paused || c->queued || must_pause(c)) {
@@ -189,8 +194,8 @@ void requests_go_on(struct admin_conn *c)
 
 /* ---- Reading ---- */
 
-/* The client sends nothing more. If it closed only its sending side, it gets its answers, and
- * admin_flush() ends the connection after the last one. */
+/* Handles the end of a client's input. If the client closed only its sending side, it gets its
+ * answers, and admin_flush() closes the connection after the last one. */
 static void conn_input_ended(struct admin_conn *c)
 {
     struct pollfd p = {.fd = c->fd};
@@ -205,8 +210,8 @@ static void conn_input_ended(struct admin_conn *c)
     buf_done(&c->in); /* at most an incomplete frame */
 }
 
-/* Reads only when all earlier data was taken. So there is never more than one incomplete frame
- * and the result of one recv(). */
+/* Reads from the socket, but only when all earlier data was taken. So the buffer never has more
+ * than one incomplete frame and the result of one recv(). */
 void requests_read_cb(evutil_socket_t fd, short what, void *arg)
 {
     struct admin_conn *c = arg;
