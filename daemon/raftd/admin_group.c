@@ -1,8 +1,9 @@
-/* Finds the group of [admin], and gives it its rights and the Unix sockets.
+/* Looks up the group of [admin], makes its members privileged, and makes it the group of the Unix
+ * sockets.
  *
- * A directory server may be slow, or come up after raftd. So an errand looks for the group at the
- * start, at each reload, and again and again. A group that was found stays in force until a look
- * finds another number, because a directory that is down may say that the group does not exist. */
+ * A directory server may be slow, or come up after raftd. So a background job looks up the group at
+ * the start, at each reload, and periodically. A group that was found stays in force until a lookup
+ * finds another gid, because a directory that is down may say that the group does not exist. */
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -23,7 +24,7 @@ enum {
     FOUND_AGAIN_MS = 60000,
 };
 
-struct look { /* the errand's job */
+struct look { /* the input and result of the background job */
     char name[sizeof((struct config *)0)->admin_group];
     char *sockets[1 + CONFIG_LIST_MAX]; /* owned */
     uint32_t sockets_count;
@@ -35,14 +36,14 @@ struct look { /* the errand's job */
 struct admin_group {
     struct errand *errand;
     struct look look;
-    mono_ms look_at;       /* the next one begins then */
-    mono_ms awaited_until; /* a reload waits for it until then; 0: none does */
-    bool is_found;         /* then `id` is in force */
+    mono_ms look_at;       /* when the next lookup begins */
+    mono_ms awaited_until; /* a reload waits for the lookup until then; 0 if none waits */
+    bool is_found;         /* if true, `id` is in force */
     gid_t id;
-    bool was_reported; /* that the group is missing */
+    bool was_reported; /* the missing group was logged */
 };
 
-/* ---- The errand ---- */
+/* ---- The background job ---- */
 
 static void give_socket(const char *path, gid_t group)
 {
@@ -54,7 +55,8 @@ static void give_socket(const char *path, gid_t group)
     }
 }
 
-/* A name goes before a number, as for chgrp. */
+/* Resolves the group, and changes the group of the sockets if the gid is new. As for chgrp, the
+ * setting is tried as a name first, and then as a number. */
 static void look_up(void *job)
 {
     struct look *l = job;
@@ -106,7 +108,8 @@ static void take_look(struct server *s)
                        "change things",
                        g->look.code);
     }
-    if (g->look_at == UINT64_MAX) { /* no reload has asked for a look since this one began */
+    /* no reload has asked for another lookup since this one began */
+    if (g->look_at == UINT64_MAX) {
         g->look_at = s->now + (g->look.is_found ? FOUND_AGAIN_MS : MISSING_AGAIN_MS);
         g->awaited_until = 0;
     }
@@ -118,7 +121,8 @@ static void begin_look(struct admin_group *g)
     errand_begin(g->errand);
 }
 
-/* A socket from systemd has the group that its unit names. */
+/* Lists the Unix sockets whose group has to be changed. Sockets from systemd are left out, because
+ * their unit sets the group. */
 static void list_sockets(const struct server *s, struct look *l)
 {
     const struct config_list *api = &s->config->api_listen;

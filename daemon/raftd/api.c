@@ -57,7 +57,8 @@ void raftd_users_advise(const struct config *config, struct buf *out)
     buf_done(&doubt);
 }
 
-/* Tells the other members a hash of the users, in which the order of the lines does not count. */
+/* Gives the node a hash of the [api] users, which it reports to the other members. The hash does
+ * not depend on the order of the lines. */
 static void tell_users(struct server *s, const struct users *users)
 {
     uint32_t count = 0, hash = 0;
@@ -90,7 +91,8 @@ bool raftd_access_take(struct server *s, struct raftd_access *access)
     return changed;
 }
 
-/* Sockets from systemd replace the addresses, which they occupy. */
+/* Fills `out` with the sockets or addresses of the [api] port. Sockets from systemd replace the
+ * configured addresses, which they occupy. Returns 0, or -RD_ECONFIG with a message in `errors`. */
 static int find_sockets(const struct server *s, struct http_listen *out, struct buf *errors)
 {
     const struct config_list *listen = &s->config->api_listen;
@@ -129,7 +131,8 @@ int raftd_api_open(struct server *s)
         buf_done(&errors);
         return refusal;
     }
-    /* Also without the key, because a socket of systemd may be TCP although `listen` is not. */
+    /* Clients are also screened if `allow` is not set, because a socket from systemd may be TCP
+     * although `listen` is not. */
     if (c->api_listen.count && (c->api_allow.is_set || !config.is_open)) {
         raftd_allow_open(s);
         config.screen = (struct http_screen){raftd_allow_screen, s};

@@ -1,5 +1,5 @@
 /* Applies [api] allow: finds the account that owns the client's end of each TCP connection, and
- * tells the port whether that client may use it.
+ * reports to the port whether that client may use it.
  *
  * A directory server may be slow, so a background job looks up the name and the groups of an
  * account while its connections wait. Results are cached for a short time, because accounts and
@@ -18,7 +18,7 @@
 enum {
     CACHE_ROWS = 64,
     CACHE_MS = 3000,
-    FIRST_LOOKUP_MS = 5000, /* for an account without a last result */
+    FIRST_LOOKUP_MS = 5000, /* the wait for an account that has no cached result */
     WAITING_MAX = 4096,
 };
 
@@ -31,7 +31,7 @@ struct lookup { /* the background job */
 struct result {
     uid_t uid;
     bool is_allowed;
-    mono_ms at; /* 0: the row is free */
+    mono_ms at; /* time of the lookup; 0 if the entry is free */
 };
 
 struct waiting_client {
@@ -60,7 +60,8 @@ static void look_up(void *job)
     }
 }
 
-/* `name` is NULL if only the number is known. */
+/* Returns true if the account is listed in [api] allow or is privileged. `name` is NULL if only the
+ * uid is known. */
 static bool is_allowed(const struct server *s, const struct credentials *owner, const char *name)
 {
     const struct application_list *listed = &s->config->api_allow;
@@ -114,7 +115,8 @@ static void take_lookup(struct server *s)
 
 /* ---- Clients ---- */
 
-/* `uid` is NULL if the owner is unknown. */
+/* Rejects the client on `fd` and logs a rate-limited warning. `uid` is NULL if its account is
+ * unknown. */
 static void deny(struct server *s, int fd, const uid_t *uid)
 {
     uint32_t suppressed;
@@ -131,7 +133,8 @@ static void deny(struct server *s, int fd, const uid_t *uid)
     api_take_client(s->api, fd, false);
 }
 
-/* False: the client has to wait for a lookup. */
+/* Accepts or rejects a client by the cached result for its account. Returns false if the client has
+ * to wait for a lookup instead. */
 static bool decide(struct server *s, const struct waiting_client *c, mono_ms now)
 {
     const struct result *last = cached(s->allow, c->uid);
@@ -201,7 +204,7 @@ mono_ms raftd_allow_due(const struct server *s)
     return due;
 }
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
 void raftd_allow_open(struct server *s)
 {

@@ -1,4 +1,4 @@
-/* What has become of the last `raftctl backup --keep` on this member. raftctl reports it, because
+/* Keeps the result of the last `raftctl backup --keep` on this member. raftctl reports it, because
  * only raftctl knows whether the file was written. It also reports the beginning, so a backup that
  * hangs or is killed counts as failed when its time is over. */
 #include <stdio.h>
@@ -54,7 +54,8 @@ static const char *check(const struct admin_request *r)
     return step_of(r) == FAILED && !r->value ? "a failure needs its reason as the value" : NULL;
 }
 
-/* A backup that begins does not extend the time of an earlier one that has not ended. */
+/* Handles `note-backup`, which reports the beginning or the result of a backup. A new backup does
+ * not extend the deadline of an earlier one that has not ended. */
 static void run(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
@@ -89,7 +90,7 @@ void raftd_backup_result_turn(struct server *s)
     }
 }
 
-/* ---- The memo ---- */
+/* ---- The cache file ---- */
 
 void raftd_backup_result_encode(const struct server *s, struct buf *out)
 {

@@ -1,8 +1,8 @@
-/* Finds the problems of the certificates: they expire, or the files of [tls] are not the loaded
+/* Detects problems with the certificates: they expire, or the files of [tls] differ from the loaded
  * ones. On a certificate's last day, it loads the successor from these files.
  *
- * The errand of file_reader.c looks at the files, so no reload comes between a look and its result.
- * While the files are the loaded ones, a look only asks for their status. */
+ * The files are checked by the background job of file_reader.c, so no reload can come between a
+ * check and its result. While the files are the loaded ones, a check only calls stat(). */
 #include <sys/stat.h>
 
 #include "base/crc.h"
@@ -13,24 +13,25 @@
 
 enum { LOOK_MS = 2000 };
 
-struct cert_look { /* the errand's job */
+struct cert_look { /* one check of the files, done by the background job */
     char *paths[TLS_CA + 1], *cluster;
     raft_id id;
-    struct tls_context *loaded, *loaded_api; /* the second may be NULL */
+    struct tls_context *loaded, *loaded_api; /* loaded_api may be NULL */
     struct certificate_facts facts;
     bool serves_https;
-    uint64_t stamp; /* before the look, the one that shows the loaded files */
+    uint64_t stamp; /* stamp_of() the files while they are the loaded ones; else 0 */
 
     bool differs;
-    struct buf why;                      /* a reload would refuse the files; empty: it would not */
-    const char *obstacle;                /* as certificate_obstacle() */
+    struct buf why;       /* why a reload would refuse the files; empty if it would not */
+    const char *obstacle; /* the result of certificate_obstacle() */
     struct tls_context *next, *next_api; /* successors that may be loaded, or NULL */
 };
 
-/* ---- The errand ---- */
+/* ---- The background job ---- */
 
-/* A hash of the status of the three files. It follows links, because an agent may switch one.
- * 0: one of them is no regular file, and open() might wait for ever. */
+/* Returns a hash of the stat() results of the three files, or 0 if one of them is not a regular
+ * file, on which open() might block forever. It follows symbolic links, because a certificate agent
+ * may switch a link. */
 static uint64_t stamp_of(char *const paths[TLS_CA + 1])
 {
     uint64_t stamp = 0;
@@ -48,7 +49,8 @@ static uint64_t stamp_of(char *const paths[TLS_CA + 1])
     return stamp | 1;
 }
 
-/* NULL: see `why`. */
+/* Loads a TLS context from the files of [tls]. Returns NULL on failure, with the reason in
+ * `why`. */
 static struct tls_context *load(const struct cert_look *l, const struct tls_context *trust,
                                 struct buf *why)
 {
@@ -75,8 +77,8 @@ static void compare_files(struct cert_look *l)
     tls_context_unref(x);
 }
 
-/* The certificate and the key of the files, with the authorities of `old`. NULL: they may not
- * replace those of `old`. */
+/* Loads the certificate and key from the files, combined with the CAs of `old`. Returns NULL if
+ * they may not replace those of `old`. */
 static struct tls_context *load_successor(struct cert_look *l, const struct tls_context *old)
 {
     struct buf ignored = BUF_INIT;
@@ -168,7 +170,7 @@ void raftd_cert_watch_turn(struct server *s)
     }
 }
 
-/* ---- Looks, on the loop thread ---- */
+/* ---- Checks of the files, on the loop thread ---- */
 
 int raftd_cert_watch_open(struct server *s)
 {
@@ -206,7 +208,7 @@ static void take_successor(struct server *s, struct cert_look *l)
     (void)raftd_certs_take(s, l->next, s->config);
     raftd_api_set_certs(s, l->next_api);
     l->next = NULL;
-    s->cert_files = (struct server_cert_files){0}; /* the next look compares tls.ca */
+    s->cert_files = (struct server_cert_files){0}; /* the next check compares tls.ca */
     log_notice("raftd", "loaded the new certificate, because the old one is at its end",
                LOG_STR("file", l->paths[TLS_CERT]),
                LOG_STR("not_after", show_date(tls_context_times(s->certs).cert_until).text));
@@ -221,7 +223,7 @@ static void take_comparison(struct server *s, struct cert_look *l)
                                                .reloaded_until = l->facts.reloaded_until,
                                                .obstacle = l->obstacle};
     if (l->why.size) {
-        utf8_make_printable(l->why.data, l->why.size); /* it has paths */
+        utf8_make_printable(l->why.data, l->why.size); /* the text contains paths */
         buf_printf(&text, "the files of [tls] have changed, and cannot be used: %s",
                    buf_str(&l->why));
     } else {

@@ -9,7 +9,7 @@
 
 enum {
     CERTS_TELL_MS = 1000,
-    CERTS_SKEW_S = 10, /* for a member to report that its certificate has expired */
+    CERTS_SKEW_S = 10, /* time for a member to report that its certificate has expired */
 };
 
 static void put_error(const struct config *files, const char *path, enum tls_file which,
@@ -44,7 +44,8 @@ int raftd_certs_load(const struct config *files, const struct config *names, con
     return code;
 }
 
-/* The date shows whether the clock is the cause. */
+/* Returns the file that would make a connection fail now, or TLS_FILES if none would. The reason in
+ * `why` includes the current date, which shows whether the clock is the cause. */
 enum tls_file raftd_certs_put_fault(const struct tls_context *x, struct buf *why)
 {
     const struct tls_times times = tls_context_times(x);
@@ -59,7 +60,7 @@ enum tls_file raftd_certs_put_fault(const struct tls_context *x, struct buf *why
                    show_date(now).text);
         return TLS_CERT;
     }
-    const char *refusal = tls_context_refused_now(x); /* an authority may have expired */
+    const char *refusal = tls_context_refused_now(x); /* a CA may have expired */
     if (refusal) {
         buf_put_str(why, refusal);
         return TLS_CA;
@@ -132,7 +133,8 @@ int raftd_certs_open(struct server *s)
     struct buf errors = BUF_INIT;
     int code = raftd_certs_load(s->config, s->config, NULL, s->source->path, &errors, &s->certs);
 
-    if (code) { /* they were correct when the configuration was checked, so they are being replaced */
+    /* the files were valid when the configuration was checked, so they are being replaced */
+    if (code) {
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&errors)));
         code = -EAGAIN;
     } else if (s->certs &&
@@ -168,8 +170,9 @@ bool raftd_certs_need_restart(const struct server *s, const struct config *fresh
     return !fresh->tls_optional && (!s->certs || has_member_without_tls(s));
 }
 
-/* A node may start with a certificate that peers refuse, because it has no other one. A reload
- * never replaces a working certificate with such a one. */
+/* Returns true if a reload may accept `x` only if connections with it would work. A node may start
+ * with a certificate that peers refuse, because it has no other, but a reload never replaces a
+ * working certificate with an unusable one. */
 static bool has_to_be_usable(const struct server *s, const struct tls_context *x)
 {
     return !s->certs || tls_context_digest(x, TLS_CERT) != tls_context_digest(s->certs, TLS_CERT) ||
@@ -204,7 +207,7 @@ bool raftd_certs_take(struct server *s, struct tls_context *x, const struct conf
         tls_context_unref(x);
         return false;
     }
-    if (!s->config->cluster_name[0]) { /* a cluster without TLS needs none */
+    if (!s->config->cluster_name[0]) { /* a cluster without TLS may have had no name */
         memcpy(s->config->cluster_name, fresh->cluster_name, sizeof fresh->cluster_name);
     }
     tls_context_unref(s->certs);

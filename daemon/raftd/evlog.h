@@ -5,7 +5,8 @@
 #ifndef RAFTD_RAFTD_EVLOG_H
 #define RAFTD_RAFTD_EVLOG_H
 
-/* Call it once, at the start. A fatal error of libevent ends the process with exit status 70. */
+/* Routes libevent's messages to raftd's log, and makes a fatal error of libevent end the process
+ * with exit status 70. Call it once, at the start. */
 void evlog_init(void);
 
 #endif

@@ -1,40 +1,40 @@
 /* Reads the configuration and the files that it names: for a reload, for `check-config`, and for
- * `status`, which shows the changes that need a restart. Between these reads, the same errand does the
- * looks of cert_watch.c.
+ * `status`, which shows the changes that need a restart. Between these reads, the same background
+ * job checks the certificate files for cert_watch.c.
  *
- * An errand reads them, because their disk may hang. A request waits for a read that begins after
- * it, so a tool sees the file that it has just written. While a read hangs, `status` does not wait,
- * and the other requests end at their timeouts. */
+ * A background job reads the files, because their disk may hang. A request waits for a read that
+ * begins after it, so a tool sees the file that it has just written. While a read hangs, `status`
+ * does not wait, and the other requests end at their timeouts. */
 #include <string.h>
 
 #include "base/err.h"
 #include "raftd/internal.h"
 #include "raftd/server/errand.h"
 
-/* For a reload: its look for the group, and its read. */
+/* A stop waits this long for a reload, which looks up the group and then reads the files. */
 enum { STOP_WAIT_MS = 2 * ERRAND_HANGS_MS };
 
-struct waiter { /* a request `reload` or `check-config` */
+struct waiter { /* an open `reload` or `check-config` request */
     uint64_t token;
     mono_ms until;
     bool is_check;
-    bool is_served; /* by the read under way */
+    bool is_served; /* the read under way will answer it */
 };
 
 struct file_reader {
     struct errand *errand;
     struct raftd_read read;
-    struct cert_look *look; /* the errand does this, and no read; NULL: none */
-    mono_ms hangs_at; /* of the read under way; 0: there is none, or it already counts as hung */
-    uint32_t views;   /* the first of s->views, which came before it */
+    struct cert_look *look; /* if not NULL, the job checks certificates instead of reading */
+    mono_ms hangs_at;       /* when the read counts as hung; 0 if none runs, or it already does */
+    uint32_t views;         /* how many of s->views arrived before the running read */
     bool reload_is_next, check_is_next;
-    mono_ms stop_at;       /* a stop waits for a reload until then; 0: it does not */
-    bool has_delayed_stop; /* further reloads do not */
+    mono_ms stop_at;       /* a stop waits for a reload until then; 0 if it does not wait */
+    bool has_delayed_stop; /* further reloads do not delay the stop */
     struct waiter *waiters;
     uint32_t waiters_count, waiters_capacity;
 };
 
-/* ---- The errand ---- */
+/* ---- The background job ---- */
 
 static void read_files(struct raftd_read *read)
 {
@@ -107,7 +107,8 @@ const struct admin_command raftd_file_commands[] = {
     {0},
 };
 
-/* Answers the requests of one kind that the read has served. With a `code`, `said` is an error. */
+/* Answers the waiting checks or reloads that the finished read has served, and frees `said`. If
+ * `code` is not 0, `said` is an error message. */
 static void answer_served(struct server *s, bool is_check, int code, struct buf *said)
 {
     const struct file_reader *r = s->file.reader;
@@ -147,7 +148,8 @@ static void sweep_waiters(struct server *s, struct file_reader *r)
 
 /* ---- A read ---- */
 
-/* A restart would not apply such an id, but end with an error. */
+/* Returns true if `fresh` has another node id for the same data directory, which has a member's
+ * data. A restart would not apply such an id, but fail. */
 static bool contradicts_data(const struct server *s, const struct config *fresh)
 {
     return fresh->node_id != s->config->node_id &&
@@ -201,7 +203,8 @@ static void begin_read(struct server *s, struct file_reader *r)
     errand_begin(r->errand);
 }
 
-/* A reload also looks for the group of [admin]. That comes first, so the answer covers both. */
+/* Schedules a reload for the next read. The group of [admin] is looked up first, so that the answer
+ * covers both. */
 static void queue_reload(struct server *s, struct file_reader *r)
 {
     if (!r->reload_is_next) {
@@ -221,7 +224,7 @@ static bool is_read_due(const struct server *s, const struct file_reader *r)
            !errand_is_busy(r->errand) && !raftd_group_is_awaited(s);
 }
 
-/* ---- A look ---- */
+/* ---- Checking the certificate files ---- */
 
 static void begin_look(struct server *s, struct file_reader *r)
 {
@@ -238,14 +241,15 @@ static void take_look(struct server *s, struct file_reader *r)
     r->hangs_at = 0;
 }
 
-/* A reload goes first, because it may name other files. Other reads do not, because a steady flow
- * of them would leave no time for a look. */
+/* Returns when the certificate files are to be checked next, or UINT64_MAX. A pending reload goes
+ * first, because it may name other files. Other reads do not, because a steady flow of them would
+ * leave no time for the check. */
 static mono_ms look_due(const struct server *s, const struct file_reader *r)
 {
     return errand_is_busy(r->errand) || r->reload_is_next ? UINT64_MAX : raftd_cert_look_due(s);
 }
 
-/* ---- Life ---- */
+/* ---- Opening, the turn, and closing ---- */
 
 void raftd_file_open(struct server *s)
 {

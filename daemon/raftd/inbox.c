@@ -1,5 +1,6 @@
-/* What arrived from other nodes since the last turn. libevent's callbacks do not change the node.
- * They put its events into the inbox, in order of arrival, and the next turn passes them on. */
+/* Queues what has arrived from other nodes since the last turn. libevent's callbacks do not change
+ * the node. They put its events into the inbox, in order of arrival, and the next turn passes them
+ * on. */
 #include <stdio.h>
 
 #include "base/log.h"
@@ -33,9 +34,9 @@ struct inbox_item {
     };
 };
 
-/* ---- The callbacks of the links: they queue ---- */
+/* ---- The callbacks of the links, which only queue ---- */
 
-/* The caller fills in the rest of the item. */
+/* Appends an item to the inbox and returns it. The caller fills in the payload. */
 static struct inbox_item *inbox_push(struct server *s, enum inbox_kind kind, raft_id from)
 {
     s->inbox = mem_grow(s->inbox, s->inbox_count, &s->inbox_capacity, sizeof *s->inbox);
@@ -45,7 +46,8 @@ static struct inbox_item *inbox_push(struct server *s, enum inbox_kind kind, raf
     return item;
 }
 
-/* The last waiting item of this kind from this peer, or NULL. Borrowed until the next push. */
+/* Returns the last queued item of this kind from this peer, or NULL. The pointer is valid until the
+ * next inbox_push(). */
 static struct inbox_item *inbox_find(struct server *s, enum inbox_kind kind, raft_id from)
 {
     for (uint32_t i = s->inbox_count; i > 0; i--) {
@@ -79,9 +81,9 @@ static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_
     int code = node_hello_check(s->node, hello, refusal);
 
     if (code && !node_hello_is_question(hello)) {
-        /* A peer that does not fit us refuses us, too, but its refusal may not reach us. So ours
-         * is shown to the operator of this node. If the peer was removed, that does not concern
-         * this node. */
+        /* An incompatible peer refuses this node, too, but its refusal may not arrive. So this
+         * node's own refusal is shown to its operator. If the peer was removed, that does not
+         * concern this node. */
         struct peer_refusal ours = *refusal;
         ours.cluster = (struct uuid){{0}};
         ours.index = 0;
@@ -98,7 +100,8 @@ static int peer_check_copy_cb(void *arg, const struct peer_hello *hello, const c
     return node_copy_check(s->node, hello, reached, refusal);
 }
 
-/* Only the last failure of each peer in a turn counts. */
+/* Queues a failure to connect to a peer. It replaces an earlier failure of that peer in the same
+ * turn. */
 static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why,
                            struct peer_signs signs)
 {
@@ -127,7 +130,7 @@ static enum node_relation peer_relation_cb(void *arg, const struct peer_hello *h
     return node_hello_relation(s->node, hello);
 }
 
-/* Only the last hello and the last refusal of each peer in a turn count. */
+/* Queues a peer's hello. As with refusals, only the last one of each peer in a turn counts. */
 static void peer_hello_cb(void *arg, const struct peer_hello *hello)
 {
     struct inbox_item *item = inbox_find(arg, INBOX_HELLO, hello->id);
@@ -164,7 +167,8 @@ static void peer_down_cb(void *arg, raft_id peer)
     }
 }
 
-/* Not merged with an earlier hint, because a message between the two cancels that one. */
+/* Queues a hint that the peer is gone. It is not merged with an earlier hint, because a message
+ * between the two cancels the earlier one. */
 static void peer_gone_cb(void *arg, raft_id peer)
 {
     struct server *s = arg;
@@ -203,7 +207,7 @@ struct net_ops raftd_inbox_ops(struct server *s)
 
 /* ---- The turn ---- */
 
-/* Frees the space of a burst when the turns need much less. */
+/* Frees the inbox's array after a burst, when a turn has used less than a quarter of it. */
 static void inbox_trim(struct server *s, uint32_t used)
 {
     if (s->inbox_capacity > INBOX_KEEP && used < s->inbox_capacity / 4) {

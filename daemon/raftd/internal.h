@@ -1,106 +1,136 @@
 /* internal.h - the process: it opens the server, repeats the turn (turn.c), and closes the server.
- * For the files of this directory only. Threads: the loop thread. But a function without a server
- * may run in an errand (server/errand.h), and has to if it touches a file after the start. */
+ * For the files of this directory only.
+ *
+ * Threads: the loop thread. But a function that takes no server may run in a background job
+ * (server/errand.h), and has to if it touches a file after the start. */
 #ifndef RAFTD_RAFTD_INTERNAL_H
 #define RAFTD_RAFTD_INTERNAL_H
 
 #include "raftd/commands/commands.h"
 
-/* Opens the store, the log and the sockets; then the node is ready. `config`, `source` and
+/* Opens the store, the log and the sockets, after which the node is ready. `config`, `source` and
  * `systemd` stay the caller's and must outlive the server, which changes `config` at a reload.
- * 0, or a negative code after at least one log line; -ECANCELED: a signal asked for the end
- * (stop.h). */
+ * Returns 0, or a negative code after logging the reason. -ECANCELED means that a signal has asked
+ * for a stop (stop.h). */
 int raftd_open(struct config *config, const struct config_source *source, struct systemd *systemd,
                struct server **out);
 
-/* Runs until a signal or a fatal error. 0, or the negative code to exit with. */
+/* Runs the event loop until a signal or a fatal error. Returns 0, or the negative code to exit
+ * with. */
 int raftd_run(struct server *s);
 
-/* Refuses open requests, finishes the batch under way, removes the socket file. NULL: nothing to
- * do. */
+/* Refuses open requests, finishes the batch under way, removes the socket file, and frees the
+ * server. `s` may be NULL. */
 void raftd_close(struct server *s);
 
-/* turn.c: gives the links their first hello and targets, and systemd and the log the node's
- * first state. */
+/* turn.c: gives the links their first hello and the members to dial, and reports the node's initial
+ * state to systemd and the log. */
 void raftd_introduce(struct server *s);
 
 /* log_disk.c */
-/* Tells the node of a batch that is durable, if there is one. 0, or the code to exit with */
+/* Reports to the node that its batch is durable, if the store has finished it. Returns 0, or the
+ * negative code to exit with. */
 int raftd_commit_take(struct server *s);
-/* NULL: nothing to do */
+/* Passes the node's batch to the store for writing. Does nothing if `batch` is NULL or was already
+ * submitted. */
 void raftd_batch_submit(struct server *s, const struct node_batch *batch);
 void raftd_space_turn(struct server *s);
 void raftd_stall_turn(struct server *s);
-mono_ms raftd_stall_due(const struct server *s); /* UINT64_MAX: no commit is under way */
+/* Returns when the running log commit will count as hanging, or UINT64_MAX if none runs or it
+ * already hangs. */
+mono_ms raftd_stall_due(const struct server *s);
 
 /* inbox.c */
-struct net_ops raftd_inbox_ops(struct server *s); /* they fill the inbox */
-void raftd_inbox_feed(struct server *s);          /* passes everything in it on to the node */
+/* Returns the callbacks for net/, which queue the events of the links in the inbox. */
+struct net_ops raftd_inbox_ops(struct server *s);
+/* Passes all queued events of the links to the node, and empties the inbox. */
+void raftd_inbox_feed(struct server *s);
 void raftd_inbox_free(struct server *s);
 
 /* own_name.c */
-void raftd_own_name_open(struct server *s); /* after the store, and before the node */
-void raftd_own_name_keep(const struct server *s, struct config *fresh); /* at a reload */
+/* Compares a member name that comes from the host name with the remembered one, and keeps or
+ * updates it. Call it after opening the store and before creating the node. */
+void raftd_own_name_open(struct server *s);
+/* Copies the current member name into the reloaded configuration, if this node does not follow
+ * changes of the host name. */
+void raftd_own_name_keep(const struct server *s, struct config *fresh);
 
-/* memos.c: while the store is open */
+/* memos.c: the cache files. Use these functions only while the store is open. */
 void raftd_memos_open(struct server *s);
 void raftd_memos_turn(struct server *s);
-mono_ms raftd_memos_due(const struct server *s); /* UINT64_MAX: nothing waits */
+/* Returns when the cache files next need a turn, or UINT64_MAX if no write is pending. */
+mono_ms raftd_memos_due(const struct server *s);
 void raftd_memos_close(struct server *s);
 
 /* admin_group.c */
-void raftd_group_open(struct server *s);             /* after the sockets */
-void raftd_group_refresh(struct server *s);          /* looks for it now */
-bool raftd_group_is_awaited(const struct server *s); /* that look has neither ended nor hung */
+/* Looks up the group of [admin] for the first time. Call it after the sockets are open. */
+void raftd_group_open(struct server *s);
+/* Starts a new lookup of the group of [admin] as soon as possible. */
+void raftd_group_refresh(struct server *s);
+/* Returns true while the lookup of raftd_group_refresh() has neither ended nor hung. */
+bool raftd_group_is_awaited(const struct server *s);
 void raftd_group_turn(struct server *s);
-mono_ms raftd_group_due(const struct server *s); /* UINT64_MAX: no time is set */
+/* Returns when the lookup of the [admin] group next needs a turn, or UINT64_MAX. */
+mono_ms raftd_group_due(const struct server *s);
 void raftd_group_close(struct server *s);
-struct credentials_policy raftd_group_policy(const struct server *s); /* who is privileged now */
+/* Returns the policy that says which users are privileged now. */
+struct credentials_policy raftd_group_policy(const struct server *s);
 
 /* api_allow.c */
 void raftd_allow_open(struct server *s);
-void raftd_allow_screen(void *server, int fd); /* as struct http_screen */
+/* Accepts or rejects a new [api] client by its account, now or after a lookup. This is the callback
+ * of struct http_screen. */
+void raftd_allow_screen(void *server, int fd);
 void raftd_allow_turn(struct server *s);
-mono_ms raftd_allow_due(const struct server *s); /* UINT64_MAX: no time is set */
+/* Returns the earliest deadline of the clients that wait for a lookup, or UINT64_MAX. */
+mono_ms raftd_allow_due(const struct server *s);
 void raftd_allow_close(struct server *s);
-/* Appends a warning for each listed account that does not exist. It may wait for a directory. */
+/* Appends a warning for each account in [api] allow that does not exist. It may block on a
+ * directory server. */
 void raftd_allow_advise(const struct config *config, const char *path, struct buf *out);
 
 /* drain.c */
 extern const struct admin_command raftd_drain_commands[];
 void raftd_drain_set(struct server *s, bool is_drained);
-void raftd_drain_saved(struct server *s); /* the write of its memo has ended */
+/* Answers the waiting `drain` and `undrain` requests, after the write of the flag's cache file has
+ * ended. */
+void raftd_drain_saved(struct server *s);
 
 /* backup_result.c: keeps s->backup */
 extern const struct admin_command raftd_backup_result_commands[];
 void raftd_backup_result_turn(struct server *s);
-void raftd_backup_result_encode(const struct server *s, struct buf *out); /* `out` is empty */
+/* Encodes the result of the last backup for its cache file. `out` must be empty. */
+void raftd_backup_result_encode(const struct server *s, struct buf *out);
 bool raftd_backup_result_restore(struct server *s, const struct buf *in);
 
 /* api.c: the [api] port, and its files */
 struct raftd_access {
-    struct users *users; /* each may be NULL */
+    struct users *users; /* both fields may be NULL */
     struct tls_context *tls;
 };
-/* Takes the names of [tls] from `files`, the rest from `config`. 0, or -RD_ECONFIG with a line in
- * `errors`. */
+/* Loads the users file and the TLS context of the [api] port. The file names of [tls] come from
+ * `files`, and the rest from `config`. Returns 0, or -RD_ECONFIG with a line in `errors`. */
 int raftd_access_load(const struct config *files, const struct config *config, const char *path,
                       struct buf *errors, struct raftd_access *out);
-/* Puts it in force, and empties it. True: the users have changed. */
+/* Makes the [api] port use the users and certificates in `access`, and empties `access`. Returns
+ * true if the users have changed. */
 bool raftd_access_take(struct server *s, struct raftd_access *access);
 void raftd_access_done(struct raftd_access *access);
-void raftd_api_set_certs(struct server *s, struct tls_context *x); /* borrows `x`; it may be NULL */
+/* Makes the [api] port use the TLS context `x`, which may be NULL. The caller keeps its
+ * reference. */
+void raftd_api_set_certs(struct server *s, struct tls_context *x);
 /* Appends a warning for each user whose prefix looks like a mistake. */
 void raftd_users_advise(const struct config *config, struct buf *out);
-/* After the admin socket. 0, -RD_ENO_ADDRESS or -RD_ECONFIG. */
+/* Opens the [api] port; call it after the admin socket is open. Returns 0, -RD_ENO_ADDRESS,
+ * -RD_ECONFIG, or -EAGAIN if a file has changed since it was checked. */
 int raftd_api_open(struct server *s);
 
 /* file_reader.c: keeps s->file, releases s->views, and reloads if s->reload_wanted is set */
 struct raftd_read { /* one read of the configuration, and of the files that it names */
     const struct config_source *source;
-    struct config old; /* a copy of the one in force */
+    struct config old; /* a copy of the configuration in force */
     bool reloads, checks;
-    int code; /* of config_source_load(). If it has failed, nothing else is read */
+    int code; /* of config_source_load(). After a failure, nothing else is read */
     struct config fresh;
     struct buf errors, warnings;
     struct {
@@ -116,78 +146,112 @@ struct raftd_read { /* one read of the configuration, and of the files that it n
 void raftd_file_open(struct server *s);
 extern const struct admin_command raftd_file_commands[]; /* `reload` and `check-config` */
 void raftd_file_turn(struct server *s);
-bool raftd_file_delays_stop(const struct server *s); /* a reload is under way, and has not hung */
-mono_ms raftd_file_due(const struct server *s);      /* UINT64_MAX: nothing waits */
+/* Returns true if a stop has to wait for a reload that is under way and has not hung. */
+bool raftd_file_delays_stop(const struct server *s);
+/* Returns when the reader of the configuration next needs a turn, or UINT64_MAX. */
+mono_ms raftd_file_due(const struct server *s);
 void raftd_file_close(struct server *s);
 
 /* reload.c */
-void raftd_reload_read(struct raftd_read *read); /* fills in `reload` */
-/* Applies what can change at run time. 0, with {"changed":["node.uri"],"needs_restart":[]} appended
- * to `said`. Or -RD_ECONFIG, with one line per error; then nothing changed. Both are also logged. */
+/* Loads the certificates and users that a reload needs into `read->reload`. Runs in the background
+ * job. */
+void raftd_reload_read(struct raftd_read *read);
+/* Applies the options that can change at run time. Returns 0, and appends JSON such as
+ * {"changed":["node.uri"],"needs_restart":[]} to `said`. Or changes nothing, appends one line per
+ * error, and returns -RD_ECONFIG. Both results are also logged. */
 int raftd_reload(struct server *s, struct raftd_read *read, struct buf *said);
 extern const struct admin_command raftd_reload_commands[]; /* `log-level` */
-/* Appends the changes that a reload would not apply, as SECTION.KEY with commas. No I/O. */
+/* Appends the changed options that need a restart, as SECTION.KEY separated by commas. It does no
+ * I/O. */
 void raftd_reload_leaves(const struct server *s, struct config *fresh, struct buf *out);
 /* Logs the warnings of config_load() and frees them. */
 void raftd_config_warn(struct buf *warnings);
 
-/* check.c. Can the files that a configuration names be used? 0, or -RD_ECONFIG with a line in
- * `errors`. */
+/* check.c: checks that the files that a configuration names can be used. Returns 0, or -RD_ECONFIG
+ * with a line in `errors`. */
 int raftd_files_check(const struct config *config, const char *path, struct buf *errors);
-/* The same with the rights of the service, if root calls it. The process keeps those groups. */
+/* Repeats raftd_files_check() with the privileges of the raftd service, if the caller is root. The
+ * process keeps the service's groups afterwards. */
 int raftd_files_check_as_service(const struct config *config, const char *path, struct buf *errors);
-/* Is the configuration that of the node in its data directory? The same results, but `errors` may
- * also get warnings. It forks. */
+/* Checks that the configuration belongs to the node whose data is in the data directory. Returns 0,
+ * or -RD_ECONFIG with a line in `errors`, which may also get warnings. It forks. */
 int raftd_data_check(const struct config *config, const char *path, struct buf *errors);
 /* Appends a warning if a setting of [api] hides the locks. */
 void raftd_locks_advise(const struct config *config, const char *path, struct buf *out);
-void raftd_check_read(struct raftd_read *read); /* fills in `check` */
-/* Appends the answer to `check-config`. */
+/* Does the parts of `check-config` that may block, and stores their results in `read->check`. Runs
+ * in the background job. */
+void raftd_check_read(struct raftd_read *read);
+/* Finishes `check-config` on the loop thread, and appends its JSON answer to `said`. */
 void raftd_check(struct server *s, struct raftd_read *read, struct buf *said);
 
-/* certs.c: the certificates of [tls]. Takes the file names from one configuration, and the names
- * that the certificate must have from another. `out` is NULL without [tls]. 0, or -RD_ECONFIG
- * with one line in `errors`. */
+/* certs.c: loads the certificates of [tls]. The file names come from `files`, and the cluster name
+ * and node id that the certificate must have from `names`. `*out` is NULL without [tls]. Returns 0,
+ * or -RD_ECONFIG with one line in `errors`. */
 int raftd_certs_load(const struct config *files, const struct config *names, const char *client_ca,
                      const char *path, struct buf *errors, struct tls_context **out);
-/* Which file would make a connection fail now? Appends the reason. TLS_FILES: none. */
+/* Returns the file that would make a TLS connection fail now, and appends the reason to `why`.
+ * Returns TLS_FILES if there is none. */
 enum tls_file raftd_certs_put_fault(const struct tls_context *x, struct buf *why);
-/* Would a connection with them work now? 0, or -RD_ECONFIG with one line in `errors`. */
+/* Returns 0 if a connection with these certificates would work now, and otherwise -RD_ECONFIG with
+ * one line in `errors`. */
 int raftd_certs_check_usable(const struct tls_context *x, const struct config *files,
                              const char *path, struct buf *errors);
-/* Appends a line for each thing that is valid, but will not work as it seems to. */
+/* Appends a warning for each TLS setting or file that is valid, but will not work as it seems
+ * to. */
 void raftd_certs_advise(const struct config *config, const char *path, struct buf *out);
-int raftd_certs_open(struct server *s); /* 0, or -EAGAIN after one log line */
-/* If [tls] changed in this way while raftd runs, the other members could refuse this node. */
+/* Loads the certificates of [tls] at the start. Returns 0, or -EAGAIN after logging the reason. */
+int raftd_certs_open(struct server *s);
+/* Returns true if the change of [tls] in `fresh` needs a restart, because the other members could
+ * refuse this node if a reload applied it. */
 bool raftd_certs_need_restart(const struct server *s, const struct config *fresh);
-/* Takes the certificates of a reload out of `read`. 0 (`out` may be NULL), or -RD_ECONFIG with a
- * line in `errors`. */
+/* Checks the certificates that a reload has read, and moves them from `read` to `*out`, which may
+ * become NULL. Returns 0, or -RD_ECONFIG with a line in `errors`. */
 int raftd_certs_reload(struct server *s, struct raftd_read *read, struct buf *errors,
                        struct tls_context **out);
-/* Puts new certificates in force. False: they are the same as before. Takes `x`, which may
- * be NULL. */
+/* Starts using the certificates `x`, and returns false if they are the same as before. Takes
+ * ownership of `x`, which may be NULL. */
 bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh);
-void raftd_certs_tell(struct server *s);         /* brings the hello up to date */
-mono_ms raftd_certs_due(const struct server *s); /* for that; UINT64_MAX: never */
+/* Updates the TLS status that this node reports to the other members in its hello. */
+void raftd_certs_tell(struct server *s);
+/* Returns when raftd_certs_tell() is due next, or UINT64_MAX without TLS. */
+mono_ms raftd_certs_due(const struct server *s);
 
-/* cert_watch.c: the problems of the certificates, and the looks at their files */
+/* cert_watch.c: the problems of the certificates, and the periodic checks of their files */
 struct cert_look;
-int raftd_cert_watch_open(struct server *s);  /* before raftd_certs_open() reads the files. 0 */
-void raftd_cert_watch_turn(struct server *s); /* keeps the hello and the findings up to date */
-mono_ms raftd_cert_look_due(const struct server *s); /* UINT64_MAX: never */
+/* Records the stat() results of the files of [tls], and returns 0. Call it before
+ * raftd_certs_open() reads them. */
+int raftd_cert_watch_open(struct server *s);
+/* Periodically updates the TLS status in the hello, and the problems about expiring
+ * certificates. */
+void raftd_cert_watch_turn(struct server *s);
+/* Returns when the files of [tls] are to be checked next, or UINT64_MAX for never. */
+mono_ms raftd_cert_look_due(const struct server *s);
 struct cert_look *raftd_cert_look_begin(struct server *s);
 void raftd_cert_look_run(struct cert_look *l);
-void raftd_cert_look_take(struct server *s, struct cert_look *l); /* it may load a certificate */
-void raftd_cert_look_free(struct cert_look *l);                   /* NULL is allowed */
+/* Applies the result of a finished check of the files, which may load a renewed certificate. */
+void raftd_cert_look_take(struct server *s, struct cert_look *l);
+/* Frees a check of the certificate files. `l` may be NULL. */
+void raftd_cert_look_free(struct cert_look *l);
 
-/* checkpoint.c: the state on disk. Codes as of raftd_run(). */
-int raftd_state_load(struct server *s);       /* before the entries are restored */
-int raftd_state_restore(struct server *s);    /* after the entries */
-void raftd_checkpoint_take(struct server *s); /* within a turn: ends a checkpoint that is done */
-bool raftd_checkpoint_turn(struct server *s); /* after the turn. True: the next one has started */
-mono_ms raftd_checkpoint_due(const struct server *s); /* UINT64_MAX: there is nothing to write */
+/* checkpoint.c: the state on disk. Its functions return the same codes as raftd_run(). */
+/* Loads the rows of the state on disk into the node. Call it before the log's entries are
+ * restored. */
+int raftd_state_load(struct server *s);
+/* Checks the loaded state against the log, and has it rebuilt if they do not fit. Call it after the
+ * log's entries are restored. */
+int raftd_state_restore(struct server *s);
+/* Reports the result of a finished checkpoint to the node, if there is one. Call it within a
+ * turn. */
+void raftd_checkpoint_take(struct server *s);
+/* Starts a checkpoint if one is due, and returns true if it did. Call it after the node's part of
+ * the turn. */
+bool raftd_checkpoint_turn(struct server *s);
+/* Returns when the next checkpoint is due, or UINT64_MAX if there is nothing to write. */
+mono_ms raftd_checkpoint_due(const struct server *s);
 void raftd_checkpoint_last(struct server *s);
-void raftd_key_history_load(struct server *s); /* before node_start() */
-void raftd_key_history_save(struct server *s); /* right before store_close() */
+/* Restores the history of keys that the last clean stop has saved. Call it before node_start(). */
+void raftd_key_history_load(struct server *s);
+/* Saves the history of keys for the next start. Call it right before store_close(). */
+void raftd_key_history_save(struct server *s);
 
 #endif

@@ -4,7 +4,8 @@
 #include "base/log.h"
 #include "raftd/internal.h"
 
-/* A leader refuses writes when its log is nearly full. Every node logs a warning then. */
+/* Reports the size of the log to the node, and logs a warning when the log becomes nearly full,
+ * because a leader refuses writes then. */
 static void watch_log(struct server *s)
 {
     uint64_t used = store_log_bytes(s->store);
@@ -21,7 +22,8 @@ static void watch_log(struct server *s)
     s->log_full = full;
 }
 
-/* Other processes may have used the free space. The operator learns it before anything fails. */
+/* Logs that the disk has become low, or has space again. Other processes may use up the space, and
+ * the operator should learn of it before anything fails. */
 static void note_space(const struct server *s, const struct store_space *space)
 {
     const uint64_t free_bytes = space->low ? space->free_bytes : store_disk_free(s->store);
@@ -45,7 +47,8 @@ static void note_space(const struct server *s, const struct store_space *space)
                 "free space on this file system, or enlarge it; then raftd continues by itself"));
 }
 
-/* The file system is asked only as often as the health is checked. */
+/* Classifies the free space on the disk. The file system is usually asked only as often as the
+ * problems are scanned. */
 static enum server_room room_of(const struct server *s, const struct store_space *space)
 {
     const uint64_t refill_bytes = space->wanted_bytes / 2; /* the amount that is reserved next */
@@ -124,8 +127,8 @@ void raftd_stall_turn(struct server *s)
     if (s->now < at) {
         return;
     }
-    /* The timer fires at that time. If the loop comes much later, the process did not run, and
-     * neither did its other threads. That says nothing of the disk. */
+    /* The timer fires at `at`. If the turn comes much later, the whole process was paused,
+     * including its other threads, and the delay says nothing about the disk. */
     if (s->now > at + s->config->election_timeout_ms) {
         s->batch_since = s->now;
         return;

@@ -43,7 +43,7 @@ static const char help[] =
     "available yet, 70 bug.\n";
 
 struct options {
-    const char *path; /* of -c; NULL: the default */
+    const char *path; /* the value of -c; NULL for the default */
     struct config_source source;
     const char **overrides; /* owned */
     bool check, dump;
@@ -55,7 +55,7 @@ static int usage_error(void)
     return -RD_EUSAGE;
 }
 
-/* Checks all output, not only the last flush. */
+/* Flushes stdout. Returns 0, or RD_EXIT_IO if this or any earlier write to stdout has failed. */
 static int printed(void)
 {
     return fflush(stdout) || ferror(stdout) ? RD_EXIT_IO : 0;
@@ -71,7 +71,7 @@ static int add_override(struct options *o, const char *text)
 {
     const char *equals = strchr(text, '=');
 
-    /* Only the form. The configuration checks the option itself. */
+    /* This checks only the form. config/ checks the option itself. */
     if (!equals || !memchr(text, '.', (size_t)(equals - text))) {
         (void)fprintf(stderr, "raftd: -o %.*s: expected SECTION.KEY=VALUE, such as -o node.id=1\n",
                       config_shown_size(text), text);
@@ -93,7 +93,8 @@ static const struct option long_options[] = {
     {NULL, 0, NULL, 0},
 };
 
-/* Returns the length of its name, if getopt would repeat an unknown option with its value. */
+/* Returns the length of "--NAME" if `word` is an unknown option of the form --NAME=VALUE, and
+ * otherwise 0. getopt's own message would print the value, too. */
 static int unknown_with_value(const char *word)
 {
     const size_t size = strcspn(word, "=");
@@ -109,7 +110,8 @@ static int unknown_with_value(const char *word)
     return (int)size;
 }
 
-/* 0: continue. 1: everything was printed. Negative: wrong command line. */
+/* Parses the command line into `o`. Returns 0 to continue, 1 if --help or --version was printed, or
+ * a negative code after an error. */
 static int options_parse(int argc, char **argv, struct options *o)
 {
     int c;
@@ -183,9 +185,11 @@ static int ask_for_restart(struct buf *errors)
     return -EAGAIN;
 }
 
-/* An error in a file that the configuration names is an error in the configuration, except at the
- * start of an existing member: its files have worked before, and after a boot an agent may still be
- * writing them. Any fault counts, because the agent may set the content, owner and mode in any order. */
+/* Checks the files that the configuration names, prints the errors, and returns 0 or a negative
+ * code. At the start of an existing member, a bad file asks for a restart instead of counting as a
+ * configuration error: its files have worked before, and after a boot an agent may still be writing
+ * them. This holds for any fault, because the agent may set the content, owner and mode in any
+ * order. */
 static int check_files(const struct options *o, const struct config *config)
 {
     struct buf errors = BUF_INIT;
@@ -211,7 +215,8 @@ static int load_config(struct options *o, struct config *config, struct buf *war
     return code;
 }
 
-/* Each client and peer needs a descriptor, so use the system's limit. */
+/* Raises the limit of open files to the hard limit, because each client and peer needs a
+ * descriptor. */
 static void raise_descriptor_limit(void)
 {
     struct rlimit limit;
@@ -257,7 +262,7 @@ static int serve(struct config *config, const struct config_source *source, stru
 
 static int run(struct options *o)
 {
-    static struct config config; /* large */
+    static struct config config; /* too large for the stack */
     struct buf warnings = BUF_INIT;
 
     int code = load_config(o, &config, &warnings);

@@ -1,12 +1,13 @@
-/* Keeps the memos: the histories of leadership, locks, problems and orders, the names of the members, the drain,
- * what is known about copies of data directories, and the last addresses of host names. */
+/* Loads and saves the cache files: the histories of leadership, locks and problems, the audit
+ * records, the names of the members, the drain flag, what is known about copies of data
+ * directories, the last addresses of host names, and the result of the last backup. */
 #include <stdio.h>
 
 #include "base/log.h"
 #include "core/node/locks/lock_history_file.h"
 #include "raftd/internal.h"
 
-enum { RETRY_MS = 50 }; /* the end of a write causes no turn */
+enum { RETRY_MS = 50 }; /* polling interval, because the end of a write causes no turn */
 
 static bool restore_leaders(struct server *s, const struct buf *in)
 {
@@ -45,11 +46,12 @@ static bool restore_problems(struct server *s, const struct buf *in)
     orders_merge(&s->orders, &rest, 0, NULL, NULL);
     s->memos[MEMO_PROBLEMS].saved = s->orders.edits; /* merging counts as edits */
     const bool is_intact = !rest.bad;
-    past_problems_decode(&s->failures, &rest); /* a file of 0.9.0 has none */
+    past_problems_decode(&s->failures, &rest); /* a file written by 0.9.0 has no failures */
     return is_intact;
 }
 
-/* One byte needs no sum. */
+/* Restores the drain flag, and returns false if the content is invalid. The file has one byte, so
+ * it needs no checksum. */
 static bool restore_drained(struct server *s, const struct buf *in)
 {
     raftd_drain_set(s, in->data[0] == '1');
@@ -210,7 +212,8 @@ void raftd_memos_close(struct server *s)
         leader_history_stop(&s->leaders, mono_wall_ms());
         past_problems_stop(&s->past);
     }
-    /* Also without an edit: the revision in the file shows the next process that it has missed nothing. */
+    /* The history of locks is also saved without an edit, because the revision in the file shows
+     * the next process that it has missed nothing. */
     if (s->ran && node_lock_history(s->node)->count > 0) {
         s->memos[MEMO_LOCKS].saved = UINT64_MAX;
     }

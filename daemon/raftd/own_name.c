@@ -1,7 +1,8 @@
-/* Remembers a name that comes from the host's name, in the memo log/name.
+/* Remembers a member name that comes from the host's name, in the cache file log/name.
  *
  * A node that raftctl init or join has prepared keeps the remembered name, because its stored
- * configuration may lack node.name. Other nodes follow the host, because they may have first started with the name of a system image. */
+ * configuration may lack node.name. Other nodes follow the host, because they may have first
+ * started with the name of a system image. */
 #include <string.h>
 
 #include "base/crc.h"
@@ -19,7 +20,8 @@ static void encode(const struct server *s, const char *name, struct buf *out)
     buf_put_u32(out, crc32c(s->config->node_id, padded, sizeof padded));
 }
 
-/* "": there is none, or it is corrupt. Points into `found`. */
+/* Returns the name in the file content `found`, or "" if there is none or it is corrupt. The result
+ * points into `found`. */
 static const char *decode(const struct server *s, struct buf *found)
 {
     struct buf again = BUF_INIT;

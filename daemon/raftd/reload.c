@@ -44,7 +44,8 @@ static void change_cb(void *arg, const struct config_option_info *info)
     }
 }
 
-/* Files with a new content. A file with a new name is listed as an option. */
+/* Lists the files whose content has changed under the same name. A file with a new name is already
+ * listed as a changed option. */
 static void put_files(const struct reload *r, struct changes *taken)
 {
     const struct {
@@ -66,7 +67,8 @@ static void put_files(const struct reload *r, struct changes *taken)
     }
 }
 
-/* Compares all options of the table, so none can be forgotten. */
+/* Appends the JSON answer of a reload, and logs which changes were applied and which need a
+ * restart. It compares all options of the table, so none can be forgotten. */
 static void tell_changes(const struct reload *r, struct buf *said)
 {
     struct jw json = jw_begin(said);
@@ -106,7 +108,8 @@ void raftd_reload_leaves(const struct server *s, struct config *fresh, struct bu
     *out = left.words;
 }
 
-/* Applies options that other parts keep a copy of. */
+/* Puts the reloadable options in force, and passes them to the modules that keep a copy. With
+ * `tls_waits`, the options of [tls] stay unchanged. */
 static void take(struct server *s, struct config *fresh, bool tls_waits)
 {
     if (tls_waits) {
@@ -171,7 +174,8 @@ void raftd_reload_read(struct raftd_read *read)
                             &read->reload.access);
 }
 
-/* 0, with the certificates to take. Or -RD_ECONFIG, with the errors in `said`. */
+/* Decides whether the reload can be applied. Returns 0 with the new certificates in `*certs`, or
+ * -RD_ECONFIG with the errors in `said`. */
 static int judge(struct server *s, struct raftd_read *read, struct buf *said,
                  struct tls_context **certs)
 {

@@ -8,7 +8,7 @@
 #include "base/last_words.h"
 #include "base/mono.h"
 
-static volatile sig_atomic_t first; /* the signal, 0: none yet */
+static volatile sig_atomic_t first; /* the first stop signal; 0 if none has arrived */
 static mono_ms first_at;            /* set before `first` and read after it, in one thread */
 static volatile sig_atomic_t reload_asked;
 
@@ -26,7 +26,8 @@ static void end_now(int number)
     (void)sigemptyset(&mask);
     (void)sigaddset(&mask, number);
     (void)raise(number);
-    (void)pthread_sigmask(SIG_UNBLOCK, &mask, NULL); /* it is blocked within its own handler */
+    /* a signal is blocked within its own handler */
+    (void)pthread_sigmask(SIG_UNBLOCK, &mask, NULL);
     _exit(128 + number); /* the first process of a container ignores its own signal */
 }
 

@@ -20,7 +20,7 @@
 
 enum { STOP_REPEAT_MS = 500 };
 
-/* Without shutdown_transfer_timeout, a stop has STOP_USUAL_MS for the hand-over and the open
+/* Without shutdown_transfer_timeout, a stop has STOP_USUAL_MS for the handover and the open
  * requests. The programs of services may first take up to STOP_PROGRAMS_MS to end. */
 enum { STOP_USUAL_MS = 5000, STOP_PROGRAMS_MS = 90000 };
 
@@ -31,15 +31,16 @@ static inline uint64_t stop_limit_ms(uint64_t setting_ms, bool awaits_programs)
     return setting_ms ? setting_ms : STOP_USUAL_MS + (awaits_programs ? STOP_PROGRAMS_MS : 0U);
 }
 
-void stop_init(void); /* installs the handlers */
+void stop_init(void); /* Installs the handlers for SIGTERM, SIGINT and SIGHUP. */
 
-/* The signal that asked for the end; 0: none. */
+/* Returns the signal that has asked for a stop, or 0 if none has. */
 int stop_signal(void);
 
-/* The handler itself, also for a loop with handlers of its own. Async-signal-safe. */
+/* Records a stop signal, or ends the process if it is the second one. It is async-signal-safe, and
+ * the event loop's own handler calls it, too. */
 void stop_take_signal(int number);
 
-/* Did a SIGHUP come before the loop had its own handler? */
+/* Returns true if a SIGHUP arrived before the event loop had its own handler. */
 bool stop_reload_asked(void);
 
 #endif

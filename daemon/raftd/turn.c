@@ -60,20 +60,23 @@ static bool calls_have_work(struct server *s)
 
 /* ---- Signals ---- */
 
-/* Watches get their remaining events before a stop. But a client that reads
- * nothing must not delay the restart, during which local clients cannot renew their leases. */
+/* Returns the time at which a stop disconnects slow watches. Watches get their remaining events
+ * before a stop, but a client that reads nothing must not delay the restart, during which local
+ * clients cannot renew their leases. */
 static mono_ms slow_watches_end(const struct server *s)
 {
     return s->socket->resumed_at + s->config->election_timeout_ms;
 }
 
-/* While the hand-over waits, the application here still runs, and needs its raftd. */
+/* Returns true if a stopping raftd should now refuse new requests. It does not while the handover
+ * waits, because the local application still runs and needs its raftd. */
 static bool drain_is_due(const struct server *s)
 {
     return s->drain_until && !s->draining && !node_waits_to_hand_over(s->node);
 }
 
-/* A reload may change how long the stop takes. */
+/* Returns true if a requested stop should begin now. It first waits for a reload, which may change
+ * how long the stop takes. */
 static bool stop_is_due(const struct server *s)
 {
     return s->stop_wanted && !s->drain_until && !raftd_file_delays_stop(s);
@@ -84,7 +87,8 @@ static void remove_file(void *file)
     unix_socket_remove(file);
 }
 
-/* New clients learn at once that this raftd is gone, unless the socket's file system is frozen. */
+/* Removes the admin socket's file, so that new clients learn at once that this raftd is gone.
+ * Another thread does it, because the file system may be frozen. */
 static void remove_socket(const struct server *s)
 {
     struct unix_socket_file file = *admin_socket_file(s->admin);
@@ -125,7 +129,8 @@ static void limit_stop(struct server *s)
     }
 }
 
-/* After SIGTERM a leader hands over, the open requests are finished, and the process ends. */
+/* Advances a stop: after SIGTERM, a leader hands over, the open requests are finished, and the
+ * process ends. */
 static void drain_if_wanted(struct server *s)
 {
     if (s->holders.delaying) {
@@ -151,7 +156,8 @@ static void drain_if_wanted(struct server *s)
     }
 }
 
-/* A member gets unsaved entries again after its restart. A removed node does not, and `raftctl
+/* Returns true if this node was removed and is still writing a batch, which a stop has to wait for.
+ * A member gets unsaved entries again after its restart. A removed node does not, and `raftctl
  * reset` looks for the removal on its disk. */
 static bool is_saving_its_removal(const struct server *s)
 {
@@ -185,7 +191,7 @@ static int take_output(struct server *s, const struct node_out *out)
     /* before answers to clients, because other members wait for these messages */
     net_flush(s->net);
     commands_answer(s, out->answers, out->answers_count);
-    commands_status_forget(s); /* it is rendered once for all of these answers */
+    commands_status_forget(s); /* the status is rendered once for all of these answers */
     show_log_lines_turn(s, out);
     if (out->swap.index) {
         commands_order_of_swap(s, &out->swap);
@@ -210,15 +216,15 @@ static int take_output(struct server *s, const struct node_out *out)
 
 static int turn(struct server *s)
 {
-    s->now = mono_now_ms();                            /* 2 */
-    if (node_begin(s->node, s->now, mono_wall_ms())) { /* 3 */
+    s->now = mono_now_ms();                            /* step 2 */
+    if (node_begin(s->node, s->now, mono_wall_ms())) { /* step 3 */
         s->batch_since = s->now; /* the process was stopped, so its disk was not slow */
     }
     raftd_group_turn(s);
     raftd_file_turn(s); /* before a stop, which waits for a reload that came before it */
     drain_if_wanted(s);
     server_files_turn(s);
-    /* before new messages: it releases those that waited for the disk */
+    /* Before new messages, because it releases the messages that waited for the disk. */
     int code = raftd_commit_take(s);
     if (code) {
         return code;
@@ -229,7 +235,7 @@ static int turn(struct server *s)
     raftd_inbox_feed(s);
     calls_begin(&s->calls, s->now);
     admin_take(s->admin); /* requests of clients, an equal share from each connection */
-    raftd_file_turn(s);   /* begins the read for them */
+    raftd_file_turn(s);   /* begins the read that these requests need */
     raftd_allow_turn(s);
     api_take(s->api);
     owners_take(s->owners);
@@ -240,12 +246,12 @@ static int turn(struct server *s)
     node_set_grace(s->node, holders_grace(&s->holders, s->now));
     /* after raftd_commit_take(), because the commit may have ended just now */
     raftd_stall_turn(s);
-    code = take_output(s, node_end(s->node)); /* 4 */
+    code = take_output(s, node_end(s->node)); /* step 4 */
     node_out_clear(s->node);
     if (code) {
         return code;
     }
-    run_calls(s); /* 5 */
+    run_calls(s); /* step 5 */
     api_turn(s->api);
     if (raftd_checkpoint_turn(s)) {
         calls_checkpoint(&s->calls);
@@ -261,16 +267,17 @@ static int turn(struct server *s)
     server_address_turn(s);
     server_memory_limit_turn(s);
     server_health_turn(s);
-    admin_flush(s->admin); /* 6 */
+    admin_flush(s->admin); /* step 6 */
     admin_reap(s->admin);
     server_share_descriptors(s);
     net_turn(s->net); /* last, because handshakes with strangers take time */
     return 0;
 }
 
-/* ---- When the next one is due ---- */
+/* ---- When the next turn is due ---- */
 
-/* A claim expires without an event, and watchers have to learn of it. */
+/* Returns when this node's claim to lead expires, or UINT64_MAX if it has no claim or no watchers.
+ * A claim expires without an event, and watchers have to learn of it. */
 static mono_ms claim_ends(const struct server *s)
 {
     struct node_public p;
@@ -289,7 +296,7 @@ static mono_ms lock_history_due(const struct server *s)
     return locks->search.is_on ? s->now : lock_news_due(&s->lock_history.news, locks);
 }
 
-/* When the next turn is due, even if nothing arrives. */
+/* Returns when the next turn is due, even if nothing arrives. */
 static mono_ms next_turn(struct server *s)
 {
     mono_ms at = node_deadline(s->node);
