@@ -54,7 +54,8 @@ static void run_answer(struct server *s, struct slot *slot, const struct node_an
     slot->answer(s, slot);
 }
 
-/* Does a backup go on after a failed read? It does if the memory may have the last copy of the data. */
+/* Returns true if a backup should continue although its linearizable read has failed. That is so if
+ * the files are lost or damaged, because the memory may then have the last copy of the data. */
 static bool is_rescue(const struct server *s)
 {
     return server_files_verdict(s) && state_index(node_state(s->node)) > 0;

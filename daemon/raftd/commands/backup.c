@@ -17,7 +17,8 @@ enum {
 static const char unreadable[] =
     "this node cannot read its state on disk (its log says why): back up from another member";
 
-/* Can the cluster write without this node? Then other members have sound files. */
+/* Returns true if the cluster can write without this node, which means that other members have
+ * intact files. */
 static bool has_sound_majority(const struct server *s)
 {
     struct node_public p;
@@ -26,8 +27,9 @@ static bool has_sound_majority(const struct server *s)
     return p.leader && !node_is_unwritable(s->node, s->now);
 }
 
-/* The node has applied all writes that were acknowledged before the backup was asked for, or its
- * memory may be the last copy. From here on commands_backups_turn() does the rest. */
+/* Continues a backup after its linearizable read. Either the node has applied all writes that were
+ * acknowledged before the request, or its memory may be the last copy. commands_backups_turn() does
+ * the rest. */
 static void begin(struct server *s, struct slot *slot)
 {
     slot->backup->is_unconfirmed = slot->node_answer->code != 0;
@@ -69,8 +71,8 @@ const struct admin_command commands_backup_table[] = {
 
 /* ---- Open backups ---- */
 
-/* The next backup that waits for nothing but its checkpoint or its client, from slot `*at` on;
- * NULL: there are no more. */
+/* Returns the next backup, from slot `*at` on, that waits only for its checkpoint or its client,
+ * and advances `*at`. Returns NULL if there are no more. */
 static struct slot *next_backup(const struct server *s, uint32_t *at)
 {
     while (s->backups > 0 && *at < s->slots_count) {
@@ -87,7 +89,7 @@ static bool has_space(const struct slot *slot)
     return admin_call_unsent(slot->call) < UNSENT_BYTES;
 }
 
-/* Both the client and the disk are ready for the next step. */
+/* Returns true if both the client and the disk are ready for the next piece of the backup. */
 static bool can_send(const struct slot *slot)
 {
     void *snapshot = slot->backup->snapshot;
@@ -115,7 +117,7 @@ mono_ms commands_backups_due(const struct server *s)
     return due;
 }
 
-/* ---- Ends ---- */
+/* ---- Timeouts ---- */
 
 static void fail_overdue(struct server *s, struct slot *slot)
 {
@@ -150,7 +152,8 @@ static void piece_begin(struct server *s, enum stream_kind kind)
     buf_put_u8(&s->json, (uint8_t)kind);
 }
 
-/* The origin is not part of the stream, so its bytes are not counted. Nor are those of the tail. */
+/* Sends the piece in s->json to the client, and counts its bytes. The origin and the tail are not
+ * counted, because the total covers only the head and the rows. */
 static void piece_end(struct server *s, struct slot *slot)
 {
     const bool counts = s->json.data[0] == STREAM_HEAD || s->json.data[0] == STREAM_ROWS;
@@ -239,7 +242,7 @@ static void go_on(struct server *s, struct slot *slot)
         }
     } else if (!b->snapshot && node_has_keys(s->node) &&
                (server_files_verdict(s) || (is_on_disk && !server_snapshots_wait(s)))) {
-        open_rows(s, slot); /* even if it is late, because there is nothing left to wait for */
+        open_rows(s, slot); /* even after the deadline, because there is nothing left to wait for */
     } else if (!b->snapshot && !is_on_disk && b->checkpoint_failures != s->checkpoint_failures) {
         commands_reply_error(
             s, slot, -RD_ENO_SPACE,

@@ -15,7 +15,8 @@ static bool is_outranked(const struct server *s, struct admin_call *call)
                              admin_call_may(call, ADMIN_CHANGE));
 }
 
-/* This client gets the claim. */
+/* Records that this client is being given the claim to lead in `p`, if there is one. An exec
+ * becomes a holder, which can release its claim early. */
 static void tell_claim(struct server *s, struct admin_call *call, const struct node_public *p)
 {
     mono_ms until = s->now + p->lease_remaining_ms;
@@ -90,7 +91,8 @@ static bool withhold_from_duplicate(const struct server *s, struct admin_call *c
     return true;
 }
 
-/* exec prints it after "Raise", and keeps 63 bytes of it. */
+/* Returns the name of what keeps this exec from getting its full grace time, or NULL if nothing
+ * does. exec prints the text after "Raise", and keeps 63 bytes of it. */
 static const char *stop_limit(const struct server *s, struct node_stop stop,
                               struct admin_call *call)
 {
@@ -106,7 +108,8 @@ static const char *stop_limit(const struct server *s, struct node_stop stop,
                             : "the --timeout of the command that hands over";
 }
 
-/* A new claim would have to be released before the leader can hand over or stop. */
+/* Answers `hold` with a claim to lead, or with the reason why there is none. It gives no new claim
+ * during a handover or a stop, which would have to wait for its release. */
 static void answer_hold(struct server *s, struct slot *slot)
 {
     const struct node_stop stop = node_stop_of_holders(s->node);
@@ -158,7 +161,8 @@ static int begin_instance(struct server *s, struct admin_call *call, const struc
     return code;
 }
 
-/* A duplicate does not become an instance, so the placement does not see it. */
+/* Registers the client as an exec, and returns 0 or a negative code. If another exec has its name,
+ * it does not become an instance yet, so the placement does not see it. */
 static int begin_exec(struct server *s, struct admin_call *call, const struct admin_request *r)
 {
     const struct credentials *who = admin_call_credentials(call);
@@ -204,7 +208,8 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
     commands_query(server, call, r);
 }
 
-/* If a client gives no reason, its program counts as finished, which moves nothing. */
+/* Translates the reason in a `release` request into how the application has ended. Without a
+ * reason, the program counts as finished, which does not move the leadership. */
 static enum application_end end_of(uint32_t reason)
 {
     const enum lock_end end = lock_end_given(reason);
@@ -234,8 +239,9 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
-/* A holder that leaves without a release was killed. If its claim has already expired, it has given up
- * on a raftd that did not answer in time. */
+/* Ends the application of a client that has disconnected. A holder that leaves without a release
+ * was killed. If its claim has already expired, it has given up on a raftd that did not answer in
+ * time. */
 void commands_client_gone(void *server, uint64_t client, struct application *app)
 {
     struct server *s = server;
@@ -268,7 +274,9 @@ bool commands_holds(void *server, uint64_t client)
 
 /* ---- Jobs that wait for their descendants ---- */
 
-/* Any user may send this request, and the problem is public, so its text has only numbers. */
+/* Handles `note-wait`, which raises the problem that a job waits for its background processes. Any
+ * user may send this request, and the problem is public, so only numbers from the client go into
+ * its text. */
 static void run_note_wait(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
@@ -294,14 +302,15 @@ static void put_watch(struct server *s, const struct node_public *p)
     report_watch(&s->json, p, &leader);
 }
 
-/* Has anything changed for watchers, apart from values that always change? */
+/* Returns true if what watchers see has changed since the last call, apart from values that always
+ * change. */
 static bool watch_differs(struct server *s)
 {
     struct node_public steady = s->view;
 
     show_steady(&steady);
     if (steady.state != NODE_FORMING && steady.state != NODE_JOINING) {
-        steady.reason[0] = 0; /* it has a growing number of milliseconds */
+        steady.reason[0] = 0; /* the reason has a growing number of milliseconds */
     }
     put_watch(s, &steady);
     if (s->json.size == s->watch_seen.size &&
@@ -313,7 +322,8 @@ static bool watch_differs(struct server *s)
     return true;
 }
 
-/* A holder that gets no claim from `hold` during a hand-over gets none from its stream either. */
+/* Sends the current leadership status to one watcher. An exec that would get no claim from `hold`
+ * during a handover gets none from its stream either. */
 static void send_view(struct server *s, const struct slot *slot)
 {
     struct node_public view = s->view;
@@ -338,7 +348,7 @@ static void send_view(struct server *s, const struct slot *slot)
     }
 }
 
-/* The first line; commands_watchers_run() sends the next ones. */
+/* Sends the first line of a watch. commands_watchers_run() sends the later ones. */
 static void answer_watch(struct server *s, struct slot *slot)
 {
     (void)watch_differs(s);
@@ -367,8 +377,8 @@ void commands_watchers_run(struct server *s)
 
 /* ---- The turn ---- */
 
-/* Lets a duplicate enter if its name has become free. It asks for a claim only when its stream
- * reports one, so it gets a new line. */
+/* Makes a duplicate exec an instance if its name has become free. It also gets a new line on its
+ * stream, because it asks for a claim only when the stream reports one. */
 static void admit_duplicate(struct server *s, const struct slot *slot)
 {
     const struct named_exec *exec = holders_exec(&s->holders, admin_call_client(slot->call));
@@ -381,7 +391,8 @@ static void admit_duplicate(struct server *s, const struct slot *slot)
     }
 }
 
-/* It needs no deadline, because each heartbeat brings a turn. */
+/* Periodically checks for holders that hang, admits duplicates whose name is free, and ends an
+ * outdated `note-wait`. It needs no deadline, because each heartbeat causes a turn. */
 void commands_holders_turn(struct server *s)
 {
     if (s->now < s->holders_check_at) {

@@ -10,52 +10,53 @@ struct slot;
 struct backup {        /* a backup that a client receives */
     mono_ms until;     /* deadline for the first piece */
     raft_index wanted; /* the rows on disk have to be as of this entry; 0: not known yet */
-    void *snapshot;    /* its rows are being read; NULL: not yet */
+    void *snapshot;    /* the reader of the rows; NULL until it is opened */
     struct node_mark mark;
     mono_ms began, moved;
-    uint32_t checkpoint_failures; /* of the server, when `wanted` was set */
-    uint64_t sent;                /* of the stream */
+    uint32_t checkpoint_failures; /* the server's count when `wanted` was set */
+    uint64_t sent;                /* bytes of the stream */
     bool all_read;
     bool is_unconfirmed; /* no leader has said that this node has all acknowledged writes */
 };
 
 struct slot_lock {     /* a request for the state of a lock */
-    struct blob *name; /* owned; NULL: it is another request */
-    uint64_t read;     /* the first one that begins after the request */
-    uint64_t told;     /* the mark of the last answer; 0: none */
+    struct blob *name; /* owned; NULL for other kinds of requests */
+    uint64_t read;     /* number of the first read that begins after the request */
+    uint64_t told;     /* mark_of() the last answer; 0 if none was sent */
 };
 
-struct slot_change { /* of the membership or the leader, with what was known when it began */
+struct slot_change { /* a change of the membership or leader, and what was known at its start */
     struct report_asked asked;
-    char leaving[PEER_NAME_SIZE]; /* the name of the member that it removes */
+    char leaving[PEER_NAME_SIZE]; /* the name of the member that the change removes */
     raft_id leader;
     struct peer_host host; /* show_application_host() */
-    struct mesh links;     /* a new leader has no reports of them yet */
+    struct mesh links;     /* the missing links, of which a new leader has no reports yet */
 };
 
 /* Answers the request with commands_reply() or commands_reply_error(), or sends one of several
  * replies. `s->json` is empty. */
 typedef void commands_answer_fn(struct server *s, struct slot *slot);
-/* Such a function as the detail of a command, and that of a call's command. */
+/* ANSWERED_BY() wraps such a function as the `detail` of a command, and ANSWER_OF() gets it back
+ * from a call. */
 #define ANSWERED_BY(answer) (&(commands_answer_fn *const){answer})
 #define ANSWER_OF(call) (*(commands_answer_fn *const *)admin_call_detail(call))
 
 struct slot {                   /* an open request that is not a call of the engine */
     commands_answer_fn *answer; /* NULL: the slot is free */
-    uint32_t generation;        /* a token of an earlier request does not find the slot */
+    uint32_t generation;        /* keeps the token of an earlier request from finding the slot */
     uint32_t next_free;
-    bool is_change;           /* of the membership or the leader */
+    bool is_change;           /* the request changes the membership or the leader */
     bool is_view;             /* is answered even if the node reports an error */
     bool is_watching;         /* watch: the first line was sent */
-    uint32_t wait_ms;         /* of a view, for the leader's report */
-    struct admin_call *call;  /* the client's request on the admin socket, */
-    struct monitor_call *web; /* or over HTTP */
+    uint32_t wait_ms;         /* how long a view waits for the leader's report */
+    struct admin_call *call;  /* the client's request, if it came over the admin socket */
+    struct monitor_call *web; /* the client's request, if it came over HTTP */
     struct slot_change change;
-    uint64_t order; /* the id of the order that this request is; 0: none */
+    uint64_t order; /* the id of this request's audit record; 0 if it has none */
     mono_ms ordered_at;
-    struct link *probe;                    /* identify; owned */
+    struct link *probe;                    /* for `identify`; owned */
     const struct node_answer *node_answer; /* valid while `answer` runs, if the node was asked */
-    struct backup *backup;                 /* backup; owned */
+    struct backup *backup;                 /* for `backup`; owned */
     struct slot_lock lock;
 };
 
@@ -69,60 +70,80 @@ extern const struct admin_command commands_identify_table[];   /* identify.c */
 extern const struct admin_command commands_backup_table[];     /* backup.c */
 extern const struct admin_command commands_order_table[];      /* orders.c */
 
-/* slots.c. Returns the token of the new slot. `call` is NULL for a request over HTTP. */
+/* slots.c: allocates a slot for an open request, and returns its token. `call` is NULL for a
+ * request over HTTP. */
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call);
-/* NULL: the request has ended. Borrowed until the next commands_slot_open(). */
+/* Returns the slot with this token, or NULL if the request has ended. The pointer is valid until
+ * the next commands_slot_open(). */
 struct slot *commands_slot_find(const struct server *s, uint64_t token);
-void commands_slot_close(struct server *s, struct slot *slot); /* and free what it owns */
-void commands_cancel(void *server, struct admin_call *call);   /* as in struct admin_ops */
+/* Frees the slot and everything that it owns. */
+void commands_slot_close(struct server *s, struct slot *slot);
+/* Cancels the open request of a client that has disconnected. A callback of struct admin_ops. */
+void commands_cancel(void *server, struct admin_call *call);
 void commands_queue(struct server_tokens *queue, uint64_t token);
 
-/* answers.c: the last reply to a request, which closes the slot. */
+/* answers.c: sends the final, successful reply to a request, and closes the slot. */
 void commands_reply(struct server *s, struct slot *slot, const struct buf *json);
-/* Not for views. `leader`: 0, or the node to ask instead. */
+/* Sends an error as the final reply on the admin socket, and closes the slot. It must not be used
+ * for views. `leader` is the node to ask instead, or 0. */
 void commands_refuse(struct server *s, struct slot *slot, int code, raft_id leader, const char *why,
                      struct peer_signs signs);
 void commands_reply_error(struct server *s, struct slot *slot, int code, const char *why);
-void commands_text_reset(struct buf *text); /* empties it */
+/* Empties a reply buffer, and frees its memory if it has grown large. */
+void commands_text_reset(struct buf *text);
 /* Answers the requests that the node has finished. */
 void commands_answer(struct server *s, struct node_answer *answers, uint32_t answers_count);
-/* The request needs only the state of this node: it is answered at the end of the turn, */
+/* Queues a request that needs only the state of this node, so that it is answered at the end of the
+ * turn. */
 void commands_query(void *server, struct admin_call *call, struct admin_request *r);
-void commands_queries_run(struct server *s); /* here */
-void commands_stop(struct server *s);        /* the process stops: refuses all open requests */
+/* Answers the requests that commands_query() has queued. */
+void commands_queries_run(struct server *s);
+void commands_stop(struct server *s); /* Refuses all open requests, because the process stops. */
 void commands_free(struct server *s);
 
-/* claims.c: tells watchers what has changed for them. Call it before commands_queries_run(), which
- * answers new watchers. */
+/* claims.c: sends changes of the leadership to the watchers. Call it before commands_queries_run(),
+ * which answers new watchers. */
 void commands_watchers_run(struct server *s);
-void commands_holders_turn(struct server *s);       /* notices those that hang */
-bool commands_holds(void *server, uint64_t client); /* as in struct admin_ops */
-void commands_client_gone(void *server, uint64_t client, struct application *app); /* the same */
+/* Periodically checks for holders that hang, and admits execs whose name has become free. */
+void commands_holders_turn(struct server *s);
+/* Returns true if the client has a valid claim that it has not released. */
+bool commands_holds(void *server, uint64_t client);
+/* Ends the application of a client that has disconnected. */
+void commands_client_gone(void *server, uint64_t client, struct application *app);
 
-/* lock_state.c: asks for a read if a request needs one. After shared_read_answer(). */
+/* lock_state.c: starts a linearizable read if a request for the state of a lock needs one. Call it
+ * after shared_read_answer(). */
 void commands_lock_states_turn(struct server *s);
-mono_ms commands_lock_states_due(const struct server *s); /* UINT64_MAX: no time is set */
+/* Returns when the requests for the state of a lock need their next read, or UINT64_MAX. */
+mono_ms commands_lock_states_due(const struct server *s);
 
-/* status.c: the node has changed, so all of `shown` is rendered again. */
+/* status.c: discards the rendered answers in s->shown, because the node has changed. */
 void commands_status_forget(struct server *s);
 void commands_web_status(void *server, struct monitor_call *call);
 void commands_web_members(void *server, struct monitor_call *call);
-/* Within a turn: passes the first `count` of s->views on to the node. */
+/* Asks the node for the leader's report for the first `count` requests in s->views, and removes
+ * them from that queue. Call it within a turn. */
 void commands_views_ask(struct server *s, uint32_t count);
 
-/* orders.c. Records a request as an order, unless it is a step of one. `member`: 0, or its object. */
+/* orders.c: creates an audit record for the request, unless it is one step of a command that is
+ * already recorded. `member` is the member that the request is about, or 0. */
 void commands_order_begin(struct server *s, struct slot *slot, const struct admin_request *r,
                           raft_id member);
-void commands_order_end(struct server *s, const struct slot *slot, int code); /* of any request */
-void commands_order_of_call(struct server *s, const struct node_answer *a); /* before it gets `a` */
+/* Completes the request's audit record with the result `code`, if the request has a record. */
+void commands_order_end(struct server *s, const struct slot *slot, int code);
+/* Creates an audit record if `a` ends a leadership transfer from the [api] port. Call it before the
+ * call gets `a`. */
+void commands_order_of_call(struct server *s, const struct node_answer *a);
 void commands_order_of_swap(struct server *s, const struct node_swap *swap);
-void commands_orders_send(struct server *s, raft_id to); /* 0: to all members */
+/* Sends this node's audit records to member `to`, or to all members if `to` is 0. */
+void commands_orders_send(struct server *s, raft_id to);
 void commands_orders_receive(struct server *s, raft_id from, const struct blob *orders);
 
 void commands_identify_turn(struct server *s); /* identify.c: answers the probes that have ended */
 
-/* backup.c: sends the rows on disk to a client, as fast as the client reads. */
+/* backup.c: sends the next piece of each open backup, as fast as its client reads. */
 void commands_backups_turn(struct server *s);
-mono_ms commands_backups_due(const struct server *s); /* UINT64_MAX: there are none */
+/* Returns when an open backup next needs a turn, or UINT64_MAX if there is none. */
+mono_ms commands_backups_due(const struct server *s);
 
 #endif

@@ -1,4 +1,5 @@
-/* `identify`: which node runs at an address. With it, add-server needs no id. */
+/* The command `identify`, which finds the id of the node at an address, so that add-server needs no
+ * id. */
 #include <inttypes.h>
 
 #include "base/err.h"
@@ -25,7 +26,8 @@ static void answer_if_ended(struct server *s, struct slot *slot)
     }
 }
 
-/* A member without a link does not count, because another node may have its address now. */
+/* Returns the id of the member at `address`, or 0 if there is none. A member without a link does
+ * not count, because another node may have its address now. */
 static raft_id linked_member_at(const struct server *s, const char *address)
 {
     const struct raft_membership *m = raft_membership(node_raft(s->node));
@@ -58,7 +60,8 @@ static void run(void *server, struct admin_call *call, struct admin_request *r)
     }
 }
 
-/* It has no deadline: each event of a probe brings a turn. */
+/* Answers the `identify` requests whose probe has ended. It needs no deadline, because each event
+ * of a probe causes a turn. */
 void commands_identify_turn(struct server *s)
 {
     for (uint32_t i = 0; s->probes && i < s->slots_count; i++) {

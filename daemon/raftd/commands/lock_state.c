@@ -6,12 +6,13 @@
 #include "core/native/request.h"
 #include "raftd/commands/commands.h"
 
-/* Between two reads while no lock changes. Without them, a node that is cut off would stay
- * silent. */
+/* The interval between reads while no lock changes. Without these reads, a node that is cut off
+ * would stay silent. */
 enum { BEAT_MS = 250 };
-enum { SEARCHED_PER_MS = 100 }; /* watchers. Thousands of them must not slow down each write */
+/* watchers searched per ms, so that thousands do not slow down each write */
+enum { SEARCHED_PER_MS = 100 };
 
-/* Not 0, and it changes with what a client gets. */
+/* Returns a nonzero hash of the lock state that the client would get, to detect changes. */
 static uint64_t mark_of(const struct server *s, const struct slot *slot, bool is_certain)
 {
     const struct state_kv holder = lock_holder(node_state(s->node), slot->lock.name);
@@ -23,7 +24,7 @@ static uint64_t mark_of(const struct server *s, const struct slot *slot, bool is
     return is_certain ? hash64(lock_mark(&holder), marks, sizeof marks) | 2U : 1;
 }
 
-/* The answers of the slots: `s->json` has the state. */
+/* Sends the lock state in `s->json` as the final reply. */
 static void answer_once(struct server *s, struct slot *slot)
 {
     commands_reply(s, slot, &s->json);
@@ -34,7 +35,8 @@ static void answer_more(struct server *s, struct slot *slot)
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
 
-/* A request that came during the read needs the next one. But a doubt holds for it, too. */
+/* Sends each client the state of its lock if it has changed, after a shared read has ended. A
+ * request that arrived during the read needs the next read, unless this one has failed. */
 static void tell_all(void *server, void *client, const char *doubt)
 {
     struct server *s = server;

@@ -36,7 +36,7 @@ static void run_bootstrap(void *server, struct admin_call *call, struct admin_re
 
 /* ---- Changes ---- */
 
-/* The leader that has taken over because of this change; 0: none. */
+/* Returns the leader that has taken over because of this change, or 0 if there is none. */
 static raft_id successor_of(const struct server *s, const struct slot_change *c,
                             const struct peer_change_reply *done)
 {
@@ -51,7 +51,8 @@ static raft_id successor_of(const struct server *s, const struct slot_change *c,
     return names_leader && view.leader != c->leader ? view.leader : 0;
 }
 
-/* Appends what speaks against this leader: its application, and a member without a link to it. */
+/* Appends warnings about `leader` as the new leader: about its application, and about each member
+ * that has no link with it. */
 static void warn_of_successor(const struct server *s, const struct slot_change *c, raft_id leader,
                               struct buf *out)
 {
@@ -162,7 +163,8 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
     node_change(s->node, token, change, s->now + r->timeout_ms);
 }
 
-/* `id` is a part of the change. If it is 0, the request has the name of that member. */
+/* Starts a change after resolving a member's name. `id` points to a field of `change`; if that is
+ * 0, the request has the name of the member. */
 static void ask_named(struct server *s, struct admin_call *call, const struct admin_request *r,
                       struct peer_change *change, raft_id *id)
 {

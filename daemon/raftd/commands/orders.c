@@ -1,8 +1,8 @@
-/* Records the orders of operators, logs them, and spreads them to the other members.
+/* Keeps audit records of the operators' commands, logs them, and sends them to the other members.
  *
- * An order is a whole command of raftctl, which may be many requests. So raftctl reports its
+ * A record covers a whole command of raftctl, which may be many requests. So raftctl reports its
  * beginning and its end. If another client changes the members, the leader or the drain, that one
- * request is recorded. Orders are not entries of the log, so they need no quorum. */
+ * request is recorded. The records are not entries of the log, so they need no quorum. */
 #include <stdio.h>
 
 #include "base/crc.h"
@@ -15,7 +15,7 @@
 #include "core/raft/membership.h"
 #include "raftd/commands/commands.h"
 
-enum { LATE_MS = 2000 }; /* the line of an older order has its age */
+enum { LATE_MS = 2000 }; /* the log line of an older record includes its age */
 
 static void log_order(void *server, const struct order *o)
 {
@@ -61,7 +61,8 @@ void commands_orders_send(struct server *s, raft_id to)
     buf_done(&bytes);
 }
 
-/* The leader passes news on, because the sender may lack a link to another member. */
+/* Merges the audit records that a member has sent. The leader forwards new ones, because the sender
+ * may lack a link to another member. */
 void commands_orders_receive(struct server *s, raft_id from, const struct blob *orders)
 {
     struct cursor in = cursor_over(orders->data, orders->size);
@@ -75,7 +76,7 @@ void commands_orders_receive(struct server *s, raft_id from, const struct blob *
     }
 }
 
-/* ---- Orders on this member ---- */
+/* ---- Commands on this member ---- */
 
 static void note(struct server *s, const struct order *order)
 {
@@ -96,7 +97,8 @@ static void copy_text(char *to, size_t size, const void *from, size_t from_size)
     to[taken] = '\0';
 }
 
-/* `who` is NULL for a client of the [api] port. `member`: 0, or the one that the order names. */
+/* Returns a new audit record for `command`. `who` is NULL for a client of the [api] port. `member`
+ * is the member that the command names, or 0. */
 static struct order order_of(const struct server *s, const struct credentials *who,
                              const char *command, raft_id member)
 {
@@ -127,7 +129,7 @@ void commands_order_begin(struct server *s, struct slot *slot, const struct admi
     const struct order o = order_of(s, admin_call_credentials(slot->call), r->command, member);
 
     if (orders_is_under_way(&s->orders, o.member, o.pid)) {
-        return; /* a step of that order */
+        return; /* the request is a step of a recorded command */
     }
     slot->order = o.id;
     slot->ordered_at = s->now;
@@ -144,7 +146,8 @@ void commands_order_end(struct server *s, const struct slot *slot, int code)
     }
 }
 
-/* etcd's MoveLeader is the only call that changes the leader or the members. */
+/* Creates an audit record if `a` ends etcd's MoveLeader, which is the only call that changes the
+ * leader or the members. */
 void commands_order_of_call(struct server *s, const struct node_answer *a)
 {
     const struct call *call = calls_find(&s->calls, a->token);
@@ -160,7 +163,8 @@ void commands_order_of_call(struct server *s, const struct node_answer *a)
     }
 }
 
-/* Two leaders may report one swap, so the id of the record depends only on the entry. */
+/* Creates an audit record for the automatic replacement of a voter. Two leaders may report the same
+ * swap, so the record's id depends only on the log entry. */
 void commands_order_of_swap(struct server *s, const struct node_swap *swap)
 {
     const struct uuid cluster = calls_cluster(&s->calls);
@@ -183,9 +187,9 @@ static const char *check_order(const struct admin_request *r)
                : "an order needs its command in text, and a run with an id and a status below 256";
 }
 
-/* The end repeats the whole order, because raftd may have been down at its beginning. A user
- * without rights changes nothing, and must not push orders out. The log has the refusal of the
- * command itself. */
+/* Handles `begin-order` and `end-order`. The end repeats the whole record, because raftd may have
+ * been down at the beginning. Nothing is recorded for an unprivileged user, who can change nothing
+ * and must not displace other records. The log has the refusal of the command itself. */
 static void run_order(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct order o = order_of(server, admin_call_credentials(call), r->text, 0);

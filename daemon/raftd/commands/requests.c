@@ -17,13 +17,13 @@ const char *request_check_level(const struct admin_request *r)
                                                 "debug";
 }
 
-/* Ids have 32 bits on the wire, so 0 is the only wrong one. */
+/* Returns an error message if the request has no member id, and otherwise NULL. Ids have 32 bits on
+ * the wire, so 0 is the only invalid one. */
 static const char *check_id(const struct admin_request *r)
 {
     return r->member_id ? NULL : "member_id: the id of a node is required, 1 to 4294967295";
 }
 
-/* The request has the member's id or its name. */
 const char *request_check_member(const struct admin_request *r)
 {
     return r->text[0] ? NULL : check_id(r);
@@ -73,7 +73,7 @@ const char *request_check_replace(const struct admin_request *r)
     return request_check_add(r);
 }
 
-/* ---- What they ask of the node ---- */
+/* ---- Translation for the node ---- */
 
 void request_change(const struct admin_request *r, enum peer_change_kind kind, unsigned uses,
                     struct peer_change *out)

@@ -1,6 +1,6 @@
-/* requests.h - requests on the admin socket: their checks, and what they ask of the node.
+/* requests.h - validates requests on the admin socket, and translates them for the node.
  *
- * A check returns NULL if the request is correct, else what is wrong. Threads: any. */
+ * A check returns NULL if the request is valid, and otherwise an error message. Threads: any. */
 #ifndef RAFTD_RAFTD_COMMANDS_REQUESTS_H
 #define RAFTD_RAFTD_COMMANDS_REQUESTS_H
 
@@ -8,7 +8,8 @@
 #include "core/node/types.h"
 
 const char *request_check_level(const struct admin_request *r);
-const char *request_check_member(const struct admin_request *r); /* an id or a name */
+/* Returns NULL if the request names a member by id or by name, and otherwise an error message. */
+const char *request_check_member(const struct admin_request *r);
 const char *request_check_address(const struct admin_request *r);
 const char *request_check_add(const struct admin_request *r);
 const char *request_check_moved(const struct admin_request *r);
@@ -22,10 +23,11 @@ enum {
     REQUEST_LEARNER = 8,
     REQUEST_NO_WAIT = 16,
     REQUEST_FORCE = 32,
-    REQUEST_TERM = 64,       /* its fence names the leadership that is to end */
+    REQUEST_TERM = 64, /* the request's `fence` is the term of the leadership that is to end */
     REQUEST_KEEPS_OLD = 128, /* `replaces` is optional, and only decides the role */
 };
-/* `id` may still be 0, and so may `replaces`: the request has the name of that member. */
+/* Fills `out` from the parts of the request that `uses` selects. `out->id` or `out->replaces` stays
+ * 0 if the request gives that member by name. */
 void request_change(const struct admin_request *r, enum peer_change_kind kind, unsigned uses,
                     struct peer_change *out);
 

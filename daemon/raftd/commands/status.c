@@ -1,11 +1,11 @@
-/* The commands that show the cluster. `status` and `members` also come over HTTP, and ask for the
- * leader's report first. Without it only its numbers are missing. */
+/* The commands that show the cluster. `status` and `members` also come over HTTP. Both ask for the
+ * leader's report first; if it does not arrive, they only lack its numbers. */
 #include "base/err.h"
 #include "base/minmax.h"
 #include "core/native/request.h"
 #include "raftd/commands/commands.h"
 
-enum { PROGRESS_MS = 500 }; /* how long they wait for the leader's report */
+enum { PROGRESS_MS = 500 }; /* the longest wait for the leader's report */
 
 static void answer_status(struct server *s, struct slot *slot)
 {
@@ -47,7 +47,8 @@ void commands_status_forget(struct server *s)
 
 /* ---- Admin socket ---- */
 
-/* `status` first waits until the configuration file has been read. */
+/* Starts `status` or `members` by asking for the leader's report. `status` first waits until the
+ * configuration file has been read. */
 static void ask(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
@@ -71,7 +72,8 @@ const struct admin_command commands_status_table[] = {
 
 /* ---- HTTP ---- */
 
-/* The node's turn is over, so it is asked in the next one. */
+/* Starts `status` or `members` for an HTTP client. The request is queued for the next turn, because
+ * the node's part of this turn is over. */
 static void ask_from_web(struct server *s, struct monitor_call *call, commands_answer_fn *answer)
 {
     uint64_t token = commands_slot_open(s, answer, NULL);
@@ -144,7 +146,8 @@ static void answer_history(struct server *s, struct slot *slot)
     }
 }
 
-/* At once, so that a client that does not read its pages cannot ask for more. */
+/* Answers `locks` with one page of the list. It answers at once, so that a client that does not
+ * read its pages cannot ask for more. */
 static void run_locks(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct buf json = BUF_INIT;
@@ -180,7 +183,8 @@ static void put_pid(void *server, struct application *app)
     }
 }
 
-/* `raftctl report` finds the units of the applications by their processes. */
+/* Answers `application-pids` with the pids of the trusted applications, by which `raftctl report`
+ * finds their systemd units. */
 static void answer_pids(struct server *s, struct slot *slot)
 {
     buf_put_str(&s->json, "{\"pids\":[");
