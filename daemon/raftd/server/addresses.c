@@ -12,7 +12,8 @@ static const char only_local_advice[] =
     "set [node] listen to an address that other hosts reach, or "
     "correct the name of this host in /etc/hosts";
 
-/* The node's own address counts, because a node that waits to be added knows no other one. */
+/* Returns true if `advertise` is set to an address other than loopback. The node's own address
+ * matters, because a node that waits to be added knows no other. */
 static bool advertises_beyond_loopback(const struct config *c)
 {
     return c->advertise[0] && !units_is_loopback(c->advertise);
@@ -44,8 +45,8 @@ void server_address_advise(const struct config *config, const char *path, struct
     }
 }
 
-/* Without `advertise`, only the membership says at which host clients find a port that listens on
- * all addresses. */
+/* Computes the URL of the [api] port and gives it to the node. Without `advertise`, only the
+ * membership says at which host clients find a port that listens on all addresses. */
 static void review_api_url(struct server *s)
 {
     char url[PEER_URL_SIZE];
@@ -76,12 +77,13 @@ void server_address_review(struct server *s)
 
 enum { LOOK_MS = 2000 };
 
-/* The row of the address book with the `advertise` address, if this host has had it. */
+/* The key under which the address book keeps the `advertise` address, if this host has had it. */
 static const struct host_port own_row = {"advertise.invalid", 1};
 
-/* Behind NAT or in a container, the host has never had the address. What an earlier process has
- * seen does not prove that: the data may have moved there. So it counts only while the other members
- * do not reach this node. */
+/* Returns true if the host used to have the advertised address and no longer has it. Behind NAT or
+ * in a container, the host has never had it. What an earlier process has seen is no proof, because
+ * the data may have moved to such a host. So that counts only while the other members do not reach
+ * this node. */
 static bool has_lost_advertised(struct server *s, const struct address_list *advertised)
 {
     const enum listener_presence presence = listener_presence_of(advertised->items);
@@ -112,7 +114,8 @@ static bool has_lost_bound(struct server *s)
     return presence == LISTENER_ABSENT && s->address.had_bound;
 }
 
-/* A host name in `advertise` is not resolved, because that may block. */
+/* Appends a description if the host has lost the address that it advertises or listens on. A host
+ * name in `advertise` is not resolved, because that may block. */
 static void put_lost(struct server *s, struct buf *out)
 {
     const char *advertise = s->config->advertise;

@@ -27,7 +27,7 @@ static int run_job(void *errand, const void *unused)
     return 0;
 }
 
-/* Each event brings a turn. */
+/* Does nothing: the event only has to wake up the loop, which then runs a turn. */
 static void ended_cb(evutil_socket_t fd, short what, void *arg)
 {
     (void)fd;
@@ -77,7 +77,7 @@ bool errand_is_busy(const struct errand *e)
     return e->is_busy;
 }
 
-/* A signal ends poll(), but not the wait. */
+/* Waits up to `wait_ms` for the job to end, also if a signal interrupts poll(). */
 static void await_end(const struct errand *e, uint32_t wait_ms)
 {
     const mono_ms until = mono_now_ms() + wait_ms;
@@ -112,8 +112,9 @@ bool errand_take(struct errand *e, uint32_t wait_ms)
     _exit(status);
 }
 
-/* A thread that hangs may wake up at any time, so the exit handlers of libraries must not free what
- * it uses. The handler that is registered last runs first. */
+/* Frees the job, or returns false if its thread hangs. Such a thread may wake up at any time, so
+ * the exit handlers of libraries must not free what it uses. They are skipped by registering
+ * exit_at_once(), because the handler that is registered last runs first. */
 bool errand_close(struct errand *e, uint32_t wait_ms)
 {
     event_free(e->ended);

@@ -1,27 +1,33 @@
-/* errand.h - work that the loop thread must not do, because it may wait for a file or a directory
- * server. Each errand has its own thread, so one that hangs delays no other. Its end brings a turn.
+/* errand.h - background jobs: work that the loop thread must not do, because it may wait for a file
+ * or a directory server. Each job has its own thread, so a job that hangs delays no other. The end
+ * of a job causes a turn.
  *
- * If the system has no thread for it, the loop thread does the work in errand_begin().
+ * If no thread can be created, the loop thread does the work in errand_begin().
  *
- * Threads:   all functions on the loop thread.
- * Ownership: the job belongs to the errand's thread from errand_begin() until errand_take(). */
+ * Threads: all functions on the loop thread.
+ * Ownership: the job's data belongs to its thread from errand_begin() until errand_take(). */
 #ifndef RAFTD_RAFTD_SERVER_ERRAND_H
 #define RAFTD_RAFTD_SERVER_ERRAND_H
 
 #include <event2/event.h>
 #include <stdint.h>
 
-enum { ERRAND_HANGS_MS = 500 }; /* no request waits longer for a result that it can do without */
+/* the longest that a request waits for a result that it can do without */
+enum { ERRAND_HANGS_MS = 500 };
 
 struct errand;
 typedef void errand_fn(void *job);
 
 struct errand *errand_open(struct event_base *base, const char *thread, errand_fn *run, void *job);
-void errand_begin(struct errand *e);         /* it must not be busy */
-bool errand_is_busy(const struct errand *e); /* it has begun, and its end was not taken */
-/* True, once: it has ended. Waits at most `wait_ms` for that. Call it in each turn. */
+/* Runs the job once on its thread. The job must not be busy. */
+void errand_begin(struct errand *e);
+/* Returns true if the job has begun, and errand_take() has not reported its end yet. */
+bool errand_is_busy(const struct errand *e);
+/* Returns true, once per run, if the job has ended, and waits at most `wait_ms` for that. Call it
+ * in each turn. */
 bool errand_take(struct errand *e, uint32_t wait_ms);
-/* False: the thread still works after `wait_ms`, and keeps the job until the process ends. */
+/* Stops the thread and frees `e`. Returns false if the job is still running after `wait_ms`; the
+ * thread then keeps the job's data until the process ends. */
 bool errand_close(struct errand *e, uint32_t wait_ms);
 
 #endif

@@ -18,14 +18,14 @@ enum {
     HOUR_MS = 3600 * 1000,
     SCRUB_EVERY_MS = 24 * HOUR_MS,
     SCRUB_FIRST_MS = HOUR_MS,      /* a start has read the files, though perhaps from the cache */
-    SCRUB_AGAIN_MS = 60000,        /* after one that could not read them */
+    SCRUB_AGAIN_MS = 60000,        /* retry after a scrub could not read the files */
     SUSPECT_EVERY_MS = 10 * 60000, /* a receiver with a full disk refuses each snapshot */
-    PAUSE_TIMES = 29,              /* a pause lasts so many times as long as its step */
+    PAUSE_TIMES = 29,              /* a pause lasts this many times as long as the step before it */
     PAUSE_MS_MAX = 5000,
     REREAD_MS = 1000, /* after a read error, so that a short outage of the disk is no damage */
 };
 
-/* ---- The errands ---- */
+/* ---- The background jobs ---- */
 
 static void *open_audit(void)
 {
@@ -85,7 +85,8 @@ enum store_verdict server_files_verdict(const struct server *s)
     return s->files.look.found.verdict == STORE_LOST ? STORE_LOST : s->files.damage.verdict;
 }
 
-/* Returns why that check proves nothing; NULL: it does. */
+/* Returns why the check is inconclusive, because it is late or has failed, or NULL if it is
+ * conclusive. */
 static const char *doubt_of(const struct server *s, const struct files_check *c)
 {
     if (is_busy(c) && s->now >= c->at + LATE_MS) {
@@ -127,7 +128,8 @@ void server_files_check_batch(struct server *s)
     }
 }
 
-/* A loss ends only if a look that began after it has found all files. */
+/* Stores the result of the check that the files exist. A loss ends only if a check that began after
+ * it has found all files. */
 static void take_look(struct server *s)
 {
     struct server_files *f = &s->files;
@@ -150,7 +152,9 @@ void server_files_note(struct server *s, const struct node_out *out)
 
 /* ---- The scrub ---- */
 
-/* Before the first checkpoint, state/ may have damaged rows that the log is about to replace. */
+/* Returns true if a scrub is useful now: the log is not known to be damaged, and there is a
+ * checkpoint. Before the first checkpoint, state/ may have damaged rows that the log is about to
+ * replace. */
 static bool may_scrub(const struct server *s)
 {
     return node_checkpointed_to(s->node) && server_files_verdict(s) < STORE_LOG_DAMAGED;
@@ -161,7 +165,8 @@ static mono_ms scrub_due(const struct server_files *f)
     return f->is_suspect ? mono_earlier(f->suspect_at, f->scrub_at) : f->scrub_at;
 }
 
-/* A scrub hurries after an hour, because new keys could otherwise keep it from the last row. */
+/* Starts a scrub. It speeds up after an hour, because new keys could otherwise keep it from
+ * reaching the last row. */
 static void begin_scrub(struct server *s)
 {
     struct server_files *f = &s->files;
@@ -231,7 +236,8 @@ void server_files_turn(struct server *s)
     tell_node(s);
 }
 
-/* A check that is late needs no turn of its own, because the node's timers bring many. */
+/* Returns when the next file check or scrub step is due. A check that is late needs no turn of its
+ * own, because the node's timers cause many. */
 mono_ms server_files_due(const struct server *s)
 {
     const struct server_files *f = &s->files;
@@ -255,8 +261,8 @@ void server_files_open(struct server *s)
     f->scrub_at = s->now + (test_ms ? test_ms : SCRUB_FIRST_MS);
 }
 
-/* The files are valid as they are, so a disk that does not answer must not keep the process from
- * ending. */
+/* Logs an error and exits without waiting for a read that hangs. The files are valid as they are,
+ * so a disk that does not answer must not keep the process from ending. */
 [[noreturn]] void server_end_without_read(const struct server *s)
 {
     log_error("raftd", "the disk hangs: a read is outstanding, raftd ends without it",

@@ -1,7 +1,8 @@
-/* files.h - the evidence that this node's files are sound, and what follows if they are not.
+/* files.h - checks that this node's data files are intact, and reacts if they are not.
  *
- * One errand looks each second whether the files are still there. Another one reads them once a
- * day. The store also checks the names of the files after each batch. A check that fails or is late is only a warning.
+ * One background job checks each second that the files still exist. Another one, the scrub, reads
+ * them once a day. The store also checks the names of the files after each batch. A check that
+ * fails or is late is only a warning.
  *
  * Threads: loop thread, except `server_auditor`. */
 #ifndef RAFTD_RAFTD_SERVER_FILES_H
@@ -14,9 +15,9 @@ struct server;
 struct node_out;
 
 struct files_check {
-    struct errand *errand;      /* NULL: no such check is under way */
-    mono_ms at;                 /* of the next run of the errand, or of the one under way */
-    struct store_finding found; /* by the last check that has ended */
+    struct errand *errand;      /* NULL if no such check is under way */
+    mono_ms at;                 /* start of the job's next run, or of the current one */
+    struct store_finding found; /* the result of the last finished check */
     struct files_job {
         struct store *store;
         struct store_finding found;
@@ -27,32 +28,40 @@ struct files_check {
 
 struct server_files {
     struct files_check look, scrub;
-    bool is_look_outdated; /* a batch has found a loss since the running look began */
+    bool is_look_outdated; /* a batch has found a loss since the running check began */
     mono_ms scrub_every_ms;
     mono_ms scrub_at;            /* when the next scrub begins */
-    mono_ms scrub_began;         /* the latest one */
-    mono_ms hurry_at;            /* from then on, that scrub has short pauses */
-    mono_ms suspect_at;          /* a suspicion begins no scrub earlier */
+    mono_ms scrub_began;         /* start of the latest scrub */
+    mono_ms hurry_at;            /* from then on, the scrub has short pauses */
+    mono_ms suspect_at;          /* the earliest time at which a suspicion starts a scrub */
     bool is_suspect;             /* a scrub has to begin soon */
-    struct store_finding damage; /* the worst so far. It lasts as long as the process */
+    struct store_finding damage; /* the worst damage so far; kept until the process ends */
 };
 
-extern const struct store_auditor server_auditor; /* core/state/audit.h for the store */
+extern const struct store_auditor server_auditor; /* lets the store use core/state/audit.h */
 
 void server_files_open(struct server *s);
-void server_files_turn(struct server *s); /* before the node hears of a completed batch */
-/* Call this between the completion of a batch and node_persisted(). If a file has lost its name, the
- * node then holds the batch back, until a later check finds all files again. */
+/* Collects the results of the file checks, starts those that are due, and updates the problems.
+ * Call it before the node learns of a completed batch. */
+void server_files_turn(struct server *s);
+/* Reports to the node if the store found a data file missing after the last batch. The node then
+ * holds the batch back until a later check finds all files again. Call it between the completion of
+ * a batch and node_persisted(). */
 void server_files_check_batch(struct server *s);
-void server_files_note(struct server *s, const struct node_out *out); /* a refused snapshot */
+/* Schedules a scrub if another member has refused a snapshot from this node. */
+void server_files_note(struct server *s, const struct node_out *out);
 mono_ms server_files_due(const struct server *s);
-[[noreturn]] void server_end_without_read(const struct server *s); /* one hangs at a stop */
-void server_files_close(struct server *s);                         /* before the store is closed */
+/* Logs an error and exits the process, because a read from the disk hangs during a stop. */
+[[noreturn]] void server_end_without_read(const struct server *s);
+/* Ends the background checks of the files. Call it before the store is closed. */
+void server_files_close(struct server *s);
 
-/* A snapshot or a backup has met damage. `is_certain`: its rows did not match their digest. */
+/* Schedules a scrub, because a snapshot or a backup has met possible damage. `is_certain` means
+ * that its rows did not match their digest. */
 void server_files_suspect(struct server *s, bool is_certain);
 
-/* The worst that is known. STORE_UNCHECKED counts as STORE_SOUND. */
+/* Returns the worst known status of the data files. A check that has failed (STORE_UNCHECKED)
+ * counts as STORE_SOUND. */
 enum store_verdict server_files_verdict(const struct server *s);
 
 #endif

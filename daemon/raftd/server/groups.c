@@ -1,4 +1,5 @@
-/* [api] lease_cgroup: passes the list to owners/, and says why a group of it has no effect. */
+/* Passes the control groups of [api] lease_cgroup to owners/, and explains why one has no
+ * effect. */
 #include "raftd/server/server.h"
 
 static_assert((int)CONFIG_LIST_MAX <= (int)OWNERS_LISTED_MAX, "the list fits");

@@ -1,4 +1,4 @@
-/* Judges this node's disk. */
+/* Evaluates the health of this node's disk. */
 #include "raftd/server/server.h"
 
 enum {

@@ -7,7 +7,8 @@
 #include "base/mem.h"
 #include "base/minmax.h"
 
-/* Include the last millisecond, because a holder's clock may be more precise. */
+/* Returns true if the holder's claim is still valid. This includes the last millisecond, because
+ * the holder's clock may be more precise. */
 static bool is_alive(const struct holder *row, mono_ms now)
 {
     return row->until >= now;
@@ -119,7 +120,8 @@ static struct named_exec *find_exec(const struct holders *h, uint64_t client)
     return NULL;
 }
 
-/* The program of an exec that was killed may run until its claim has expired. */
+/* Returns true if the exec's program may still be running. If the exec was killed, that is possible
+ * until its claim has expired. */
 static bool may_run(const struct holders *h, const struct named_exec *exec, mono_ms now)
 {
     return !exec->has_ended || holders_is_holding(h, exec->client, now);

@@ -1,7 +1,7 @@
 /* holders.h - clients that may act as leader and report when they have stopped.
  *
- * After a planned hand-over, the new leader waits until no client acts on a claim of the old one.
- * A holder, such as `raftctl exec`, makes this wait shorter: its claim ends when it reports that it
+ * After a planned handover, the new leader waits until no client acts on a claim of the old one. A
+ * holder, such as `raftctl exec`, makes this wait shorter: its claim ends when it reports that it
  * has stopped. If it only closes its connection, the claim lasts until it expires, because the
  * application may still run.
  *
@@ -15,13 +15,13 @@
 #include "base/application_name.h"
 #include "base/mono.h"
 
-enum { HOLDERS_MAX = 8192 }; /* with a valid claim */
+enum { HOLDERS_MAX = 8192 }; /* holders with a valid claim */
 
 struct holders {
     struct holder {
         uint64_t client; /* admin_call_client(): the number of its connection */
         mono_ms until;
-        uint32_t grace_ms; /* as of its last claim; 0: a hand-over does not wait for it */
+        uint32_t grace_ms; /* as of its last claim; 0 if a handover does not wait for it */
     } *rows;               /* sorted by client */
     uint32_t count, capacity;
     struct named_exec {
@@ -35,37 +35,40 @@ struct holders {
     } *execs; /* in the order of their arrival */
     uint32_t execs_count, execs_capacity;
     uint32_t delaying;       /* programs that delay the stop of raftd, as of the last turn */
-    mono_ms job_waits_until; /* the last `note-wait` is valid until then; 0: none is */
+    mono_ms job_waits_until; /* the last `note-wait` is valid until then; 0 if there is none */
 };
 
-/* This client got a claim that is valid until `until`. False: there are too many holders, so
- * this claim cannot be released early. */
+/* Records that the client has a claim that is valid until `until`. Returns false if there are too
+ * many holders, so that this claim cannot be released early. */
 bool holders_hold(struct holders *h, uint64_t client, mono_ms now, mono_ms until,
                   uint32_t grace_ms);
 
-/* The client has stopped. True: no other holder has a valid claim. */
+/* Removes the claim of a client that has stopped. Returns true if no other holder has a valid
+ * claim. */
 bool holders_release(struct holders *h, uint64_t client, mono_ms now);
 
-/* Does the client have a valid claim that it has not released? */
+/* Returns true if the client has a valid claim that it has not released. */
 bool holders_is_holding(const struct holders *h, uint64_t client, mono_ms now);
-/* The number of holders with a valid claim. */
+/* Returns the number of holders with a valid claim. */
 uint32_t holders_alive(const struct holders *h, mono_ms now);
-/* The longest grace of a holder with a valid claim. */
+/* Returns the longest grace time, in ms, of the holders with a valid claim. */
 uint32_t holders_grace(const struct holders *h, mono_ms now);
-/* When the next claim expires; UINT64_MAX: there is none. */
+/* Returns when the next claim expires, or UINT64_MAX if there is none. */
 mono_ms holders_due(const struct holders *h, mono_ms now);
 
 /* Adds an exec as a duplicate, unless its client is known. holders_take_name() has to follow. */
 void holders_add_exec(struct holders *h, const struct named_exec *exec);
-/* Returns the exec of this client; NULL: it has none. Valid until the next call that changes `h`. */
+/* Returns the exec of this client, or NULL. The pointer is valid until the next change of `h`. */
 const struct named_exec *holders_exec(const struct holders *h, uint64_t client);
-/* Returns the other exec that has the name of this duplicate; NULL: the name is free. */
+/* Returns the other exec that has the name that `exec` waits for, or NULL if the name is free. */
 const struct named_exec *holders_rival(const struct holders *h, const struct named_exec *exec,
                                        mono_ms now);
 bool holders_have_duplicate(const struct holders *h);
-/* Gives a duplicate its name. False: another exec has it. */
+/* Gives the client's exec the name that it waits for. Returns false if another exec still has
+ * it. */
 bool holders_take_name(struct holders *h, uint64_t client, mono_ms now);
-/* The exec of this client has ended, if there is one. Its name is free when its claim is over. */
+/* Records that the client's exec, if it has one, has ended. Its name becomes free when its claim is
+ * over. */
 void holders_end_exec(struct holders *h, uint64_t client, mono_ms now);
 
 void holders_done(struct holders *h);

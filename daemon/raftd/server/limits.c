@@ -4,7 +4,7 @@
 #include "base/minmax.h"
 #include "raftd/server/server.h"
 
-enum { UNCOUNTED = 256 }; /* the ones that are kept from the port have room for so many */
+enum { UNCOUNTED = 256 }; /* the descriptors that the port never gets already cover this many */
 
 uint32_t server_patience_ms(const struct config *c)
 {

@@ -14,7 +14,7 @@
 
 enum {
     LOOK_MS = 1000,
-    UNUSED_MIN = 1 << 20, /* fewer bytes stay in the heaps */
+    UNUSED_MIN = 1 << 20, /* fewer unused bytes are not worth a trim */
     WASTE_PER_US = 1024,  /* see is_worth_a_trim() */
     MAPS_MAX = 2,         /* of the log and of the state */
 };
@@ -25,19 +25,20 @@ struct memory {
         void *start, *end;
     } maps[MAPS_MAX];
     uint32_t maps_count;
-    uint64_t waste;   /* the unused bytes, added up over the looks since the last trim */
+    uint64_t waste;   /* the unused bytes, added up over the polls since the last trim */
     uint64_t trim_us; /* the processor time of the last trim */
 };
 
-/* ---- libevent's small blocks. It has one for each descriptor that was ever used. In the heap, each
- * would lie among the blocks of a connection, and keep a page after that connection has ended ---- */
+/* ---- A pool for libevent's small blocks. libevent keeps one for each descriptor that was ever
+ * used. In the heap, each would lie among the blocks of a connection, and keep a page after that
+ * connection has ended ---- */
 
 static union cell {
     union cell *next; /* while it is free */
     max_align_t aligned;
     uint8_t bytes[32];
 } cells[1 << 16], *free_cells;
-static size_t cells_begun; /* the later ones take no memory yet */
+static size_t cells_begun; /* blocks that were ever used; the later ones take no memory yet */
 
 static bool is_cell(const void *block)
 {
@@ -76,8 +77,8 @@ static void *event_resize(void *block, size_t size)
     return moved;
 }
 
-/* Once glibc has freed a large block, it takes blocks of that size from its heap, and keeps them.
- * Fixed limits end that. */
+/* Installs the pool for libevent, and fixes glibc's thresholds. Otherwise, once glibc has freed a
+ * large block, it takes blocks of that size from its heap, and keeps them. */
 void memory_tune(void)
 {
     event_set_mem_functions(event_alloc, event_resize, event_release);
@@ -94,9 +95,9 @@ void memory_tune(void)
 
 /* ---- The heaps ---- */
 
-/* Whether enough memory has been unused for long enough. The loop thread may have to wait during a
- * trim, and a heap with many holes makes each trim slow. So after a trim of 10 ms, the next one needs
- * 10 MiB at one look, or 1 MiB at ten looks. */
+/* Returns true if enough memory has been unused for long enough to justify a trim. The loop thread
+ * may have to wait during a trim, and a heap with many holes makes each trim slow. So after a trim
+ * of 10 ms, the next one needs 10 MiB at one poll, or 1 MiB at ten polls. */
 static bool is_worth_a_trim(struct memory *m)
 {
     const size_t unused = mem_unused();
@@ -105,7 +106,8 @@ static bool is_worth_a_trim(struct memory *m)
     return m->waste > m->trim_us * WASTE_PER_US;
 }
 
-/* Only processor time counts as its cost, or a busy machine would delay the next trim for minutes. */
+/* Returns free heap memory to the system, and records the cost. Only processor time counts, because
+ * otherwise a busy machine would delay the next trim for minutes. */
 static void trim(struct memory *m)
 {
     const uint64_t before = mono_now_us(), used_before = mono_thread_us();
@@ -118,7 +120,8 @@ static void trim(struct memory *m)
 
 /* ---- LMDB's files ---- */
 
-/* LMDB does not tell where it has mapped a file. Without /proc, none is found. */
+/* Finds the memory maps of LMDB's files in /proc/self/maps, because LMDB does not report their
+ * addresses. Without /proc, it finds none. */
 static void find_maps(struct memory *m)
 {
     FILE *maps = fopen("/proc/self/maps", "re");
@@ -139,8 +142,9 @@ static void find_maps(struct memory *m)
     (void)fclose(maps);
 }
 
-/* The pages stay in the kernel's cache, so a reader that needs one again does not wait for the
- * disk. Checkpoints would map all of them over time, and so double the resident memory. */
+/* Drops the pages of a mapped file from the process's resident memory, which checkpoints would
+ * double over time. The pages stay in the kernel's cache, so a reader that needs one again does not
+ * wait for the disk. */
 static void unmap_pages(const struct map *map)
 {
     (void)madvise(map->start, (size_t)((char *)map->end - (char *)map->start), MADV_DONTNEED);

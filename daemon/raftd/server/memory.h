@@ -10,9 +10,11 @@ struct memory;
 /* Sets up the allocators of glibc and libevent. Call this before there is a second thread. From then
  * on, only this thread may use libevent, and only libevent may free its blocks. */
 void memory_tune(void);
-/* Call this after the store is open. NULL after a warning: raftd runs without the thread. */
+/* Starts the memory thread; call it after the store is open. Returns NULL after logging a warning
+ * if it cannot, and raftd then runs without the thread. */
 struct memory *memory_open(void);
-/* Call this before the store is closed, because the thread has its addresses. NULL is allowed. */
+/* Stops the memory thread. Call it before the store is closed, because the thread uses the
+ * addresses of the store's maps. `m` may be NULL. */
 void memory_close(struct memory *m);
 
 #endif

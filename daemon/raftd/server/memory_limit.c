@@ -11,7 +11,8 @@
 
 enum { CHECK_MS = 2000 };
 
-/* Returns UINT64_MAX if the file is missing or says "max". */
+/* Returns the limit in a control group's file, in bytes, or UINT64_MAX if the file is missing or
+ * says "max". */
 static uint64_t read_limit(const char *path)
 {
     FILE *file = fopen(path, "re");
@@ -42,8 +43,9 @@ static uint64_t lowest_limit(const char *mount, const char *group, const char *n
     return lowest;
 }
 
-/* `line` is one of /proc/self/cgroup. Above memory.high, the kernel slows a process down so much that
- * it cannot work. */
+/* Returns the memory limit of the control group in a line of /proc/self/cgroup, or UINT64_MAX.
+ * memory.high counts, too, because above it the kernel slows a process down so much that it cannot
+ * work. */
 static uint64_t limit_of_line(const char *line)
 {
     const char *group = strchr(line, '/');
@@ -75,7 +77,8 @@ static uint64_t group_limit(void)
     return lowest;
 }
 
-/* The unit raftd.service hides /proc/meminfo. */
+/* Returns the host's RAM in bytes, or 0 if unknown. It uses sysinfo(), because raftd.service hides
+ * /proc/meminfo. */
 static uint64_t host_memory(void)
 {
     struct sysinfo info;

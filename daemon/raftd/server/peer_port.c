@@ -22,8 +22,9 @@ static bool may_be_public(const struct config *c)
     return c->node_open || (c->tls_cert[0] && !c->tls_optional);
 }
 
-/* Where the port is opened, for a node with this address. The default of `listen` stands for all
- * addresses only if the node may be public, or other hosts are to dial it. */
+/* Returns the address on which the members' port listens, for a node with the address
+ * `own_address`. The default of `listen` means all addresses only if the node may be public or
+ * other hosts are to dial it, and otherwise loopback. */
 static struct host_port listen_address(const struct config *c, const char *own_address)
 {
     const struct config_origin origin = config_origin(c, "node", "listen");
@@ -76,7 +77,7 @@ int server_peer_port_choose(const struct server *s, struct host_port *out)
     const int code = has_data ? 0 : server_peer_port_check(s->config, s->source->path, false, &why);
 
     if (code) {
-        why.size--; /* the end of the line */
+        why.size--; /* drops the newline */
         log_error("raftd", "cannot start", LOG_STR("why", buf_str(&why)));
     } else if (!has_data && server_peer_port_is_closed(s->config)) {
         log_notice("raftd", "this node is in no cluster, and accepts no other host",
@@ -107,7 +108,7 @@ bool server_peer_port_admits(void *server, int fd)
 
 void server_peer_port_review(struct server *s)
 {
-    /* A reload takes `open`, but the name of the cluster needs a restart. */
+    /* A reload applies `open`, but the name of the cluster needs a restart. */
     const bool is_chosen = may_be_public(s->config) && s->config->cluster_name[0];
 
     node_set_finding(s->node, PROBLEM_PEER_PORT_OPEN,

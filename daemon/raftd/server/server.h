@@ -43,16 +43,17 @@ struct server_counts {         /* since the process started */
     uint64_t disk_stalls;
 };
 
-struct server_tokens { /* of slots, in the order of their requests */
+struct server_tokens { /* a queue of slot tokens, in the order of their requests */
     uint64_t *items;
     uint32_t count, capacity;
 };
 
-/* Rendered once for all clients that are answered at the same time. Empty in between. */
+/* Answers that are rendered once for all clients that are answered at the same time. They are empty
+ * in between. */
 struct server_shown {
     struct buf status[2]; /* for unprivileged clients, and for privileged ones */
     struct buf members;
-    struct buf overview, history; /* the overview of clients without rights */
+    struct buf overview, history; /* as unprivileged clients see them */
     struct node_public public;    /* as `status` has it */
 };
 
@@ -70,15 +71,15 @@ enum memo {
 
 struct server_memo {
     struct store_memo *file; /* may be NULL */
-    uint64_t saved;          /* the edits of its content as of the last write */
+    uint64_t saved;          /* the content's edit count at the last write */
     mono_ms save_at;         /* no write begins earlier */
     bool is_awaited;         /* a request is answered when all edits are written */
 };
 
-struct server_lock_history { /* the node has the history itself */
+struct server_lock_history { /* when changes are shown; the node has the history itself */
     struct lock_news news;
-    uint64_t shown;  /* its edits as of the last overview that they hastened */
-    mono_ms show_at; /* they hasten none earlier */
+    uint64_t shown;  /* its edit count when a change last caused an early overview */
+    mono_ms show_at; /* changes cause no early overview before this time */
 };
 
 struct server_lock_list {
@@ -90,9 +91,9 @@ struct server_lock_list {
 
 struct server_lock_states { /* commands/lock_state.c */
     uint32_t count;         /* of open requests */
-    uint64_t reads;         /* that have begun */
+    uint64_t reads;         /* the number of reads that have begun */
     bool is_reading;
-    mono_ms read_at;   /* the next one is due then, even if no lock changes */
+    mono_ms read_at;   /* the next read is due then, even if no lock changes */
     raft_index index;  /* of the state that was last searched for changes */
     mono_ms search_at; /* no search before this time */
 };
@@ -105,10 +106,10 @@ struct server_file {            /* raftd.conf as it was read for `status` */
     struct buf needs_restart; /* SECTION.KEY, separated by commas */
 };
 
-struct server_cert_files { /* the files of [tls] as of the last look: cert_watch.c */
+struct server_cert_files { /* the files of [tls] as of the last check: cert_watch.c */
     mono_ms look_at;
-    uint64_t stamp;         /* a hash of their status while they are the loaded ones; else 0 */
-    int64_t reloaded_until; /* these two as in core/health/certificate.h */
+    uint64_t stamp; /* a hash of their stat() results while they are the loaded ones; else 0 */
+    int64_t reloaded_until; /* this and `obstacle` are described in core/health/certificate.h */
     const char *obstacle;
 };
 
@@ -125,15 +126,15 @@ enum {
 struct server_backup { /* backup_result.c. Times are since 1970, and 0 is none */
     uint64_t succeeded_s;
     uint64_t due_s;                           /* a backup has begun, and has to end by then */
-    char failure[SERVER_BACKUP_FAILURE_SIZE]; /* of the last one; "": none */
+    char failure[SERVER_BACKUP_FAILURE_SIZE]; /* why the last backup failed; "" if it did not */
     uint64_t edits;
 };
 
-/* On the disk. */
+/* How much free space the disk has. */
 enum server_room {
     SERVER_ROOM_ENOUGH,
     SERVER_ROOM_RESERVE, /* only the reserve is left */
-    SERVER_ROOM_NONE,    /* and a commit could not fill it up again */
+    SERVER_ROOM_NONE,    /* a commit could not refill the reserve */
 };
 
 struct server_health {
@@ -143,16 +144,16 @@ struct server_health {
 
 struct server_problems {
     struct survey survey;
-    struct problem_list list; /* as of the last look, with the names of locks */
-    mono_ms look_at;          /* the next look is due then */
-    uint32_t steps;           /* that the last survey of the locks has taken */
+    struct problem_list list; /* as of the last scan, with the names of locks */
+    mono_ms look_at;          /* when the next scan is due */
+    uint32_t steps;           /* the number of steps in the last scan of the locks */
 };
 
 struct server {
     struct config *config; /* in force; a reload changes it */
     const struct config_source *source;
     struct server_file file;
-    struct admin_group *group; /* NULL: [admin] names none */
+    struct admin_group *group; /* NULL if [admin] names no group */
     struct systemd *systemd;
     struct event_base *base;
     struct store *store;
@@ -160,36 +161,36 @@ struct server {
     struct node *node;
     struct net *net;
     struct calls calls;
-    struct entrance *socket; /* of the admin socket */
+    struct entrance *socket; /* the call engine's front end for the admin socket */
     struct owners *owners;
     struct admin *admin;
     struct monitor *monitor;
     struct dns *dns;
     struct shared_read shared_read;
     struct api *api;
-    struct api_allow *allow; /* NULL: the accounts of its clients do not matter */
+    struct api_allow *allow; /* NULL if the accounts of [api] clients do not matter */
     struct buf host_names;   /* that both HTTP ports accept on loopback */
-    bool api_is_of_systemd;  /* its sockets */
+    bool api_is_of_systemd;  /* systemd has passed the sockets of the [api] port */
     struct server_counts counts;
-    struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
-    mono_ms certs_tell_at;     /* when to judge them next for the hello */
-    mono_ms trial_until;       /* until then, `check-config` goes on with the trial of net_try() */
-    struct tls_context *api_certs; /* the same with [api] client_ca; NULL: no [api] https */
+    struct tls_context *certs;     /* in force; a reload replaces it; NULL: no [tls] */
+    mono_ms certs_tell_at;         /* when to update the TLS status in the hello next */
+    mono_ms trial_until;           /* until then, `check-config` continues the trial of net_try() */
+    struct tls_context *api_certs; /* `certs` with [api] client_ca; NULL without [api] https */
     struct server_cert_files cert_files;
     struct server_address address;
     mono_ms memory_check_at; /* memory_limit.c */
     struct server_backup backup;
     mono_ms started;
-    uint64_t started_wall_ms; /* the same on the wall clock */
-    mono_ms ready_at;         /* the end of the start. Only since then does it hear other nodes */
+    uint64_t started_wall_ms; /* `started` on the wall clock */
+    mono_ms ready_at;         /* the end of the start, since when this node hears other nodes */
     mono_ms now;              /* the time of this turn */
     mono_ms progress_at;      /* during a long start: when systemd gets the next message */
-    mono_ms progress_said_at; /* and when the log gets one */
+    mono_ms progress_said_at; /* during a long start: when the log gets the next line */
 
     struct event *timer;
     struct event *events[6]; /* the two eventfds of the store, three signals, and the owners */
     bool store_ready;        /* the store's eventfd was readable */
-    mono_ms timer_at;        /* when it fires; UINT64_MAX: not set */
+    mono_ms timer_at;        /* when `timer` fires; UINT64_MAX if it is not set */
     bool stop_wanted;
     bool reload_wanted;
 
@@ -199,9 +200,10 @@ struct server {
 
     struct slot *slots; /* commands/ */
     uint32_t slots_count, slots_capacity;
-    uint32_t slots_free;          /* index + 1 of the first free slot; 0: none */
-    struct server_tokens queries; /* they only read the node: answered at the end of the turn */
-    struct server_tokens views;   /* `status`, and `members` over HTTP: the node is asked later */
+    uint32_t slots_free; /* index + 1 of the first free slot; 0: none */
+    /* requests that only read the node; answered at the end of the turn */
+    struct server_tokens queries;
+    struct server_tokens views; /* `status`, and `members` over HTTP: the node is asked later */
     uint32_t watches;
     struct server_lock_states lock_states;
     struct prng lease_ids;
@@ -215,13 +217,13 @@ struct server {
     bool stalled;
     struct stall stall;
     struct log_limit peer_port_log;
-    char bound[256];       /* the address on which it listens, in numbers */
-    bool only_local;       /* this is a loopback address, and other hosts have to reach it */
-    bool log_full;         /* the warning was logged */
+    char bound[256]; /* the numeric address of the members' port */
+    bool only_local; /* `bound` is a loopback address, although other hosts have to reach it */
+    bool log_full;   /* the warning about a full log was logged */
     enum server_room room; /* as it was logged last */
     mono_ms unbelieved_at; /* when an impossible message was last logged; 0: never */
 
-    struct store_mark mark; /* what the rows on disk were as of, at the start */
+    struct store_mark mark; /* the log position and digest of the rows on disk, at the start */
     struct store_row *checkpoint_rows;
     uint32_t checkpoint_capacity;
     mono_ms checkpoint_at;  /* no checkpoint before this time */
@@ -229,8 +231,9 @@ struct server {
     uint32_t checkpoint_failures;
     uint64_t checkpoint_keys;     /* the number of keys when the last checkpoint began */
     raft_index checkpoint_wanted; /* a client waits until the rows on disk are as of this entry */
-    struct snapshot *closed_snapshots; /* a list of those whose last read is still under way */
-    uint32_t rows_readers;             /* open snapshots and backups */
+    /* a list of closed snapshots whose last read is still under way */
+    struct snapshot *closed_snapshots;
+    uint32_t rows_readers; /* open snapshots and backups */
     /* a snapshot as of this entry is being written or loaded; 0: none is */
     raft_index checkpoint_snapshot;
     uint32_t checkpoint_format; /* of the checkpoint under way */
@@ -243,74 +246,99 @@ struct server {
     struct server_health health;
     struct server_problems problems;
     mono_ms joined_at;       /* when this node last waited for its first entries */
-    bool knows_cluster;      /* show_is_starting() is over for good */
+    bool knows_cluster;      /* show_is_starting() will never be true again */
     struct node_public seen; /* as logged last */
     raft_id known_leader;    /* the last known leader, and its term */
     raft_term known_term;
     struct raft_view seen_view; /* for the message of a failed assertion */
-    raft_index seen_membership; /* the last one that was logged */
+    raft_index seen_membership; /* the index of the last membership that was logged */
     struct buf watch_seen;      /* last sent to watchers, without values that always change */
     struct node_public view;    /* this node, as queries and watchers see it in this turn */
     struct buf json;            /* the reply being written */
     struct server_shown shown;
     struct leader_history leaders;
     struct past_problems past;
-    struct past_problems failures; /* of services, each without a length */
+    struct past_problems failures; /* failures of services, which have no duration */
     struct orders orders;
     struct server_lock_history lock_history;
     struct server_memo memos[MEMOS];
     struct address_book book;
-    uint64_t drain_requests;               /* `drain` and `undrain`: the edits of their memo */
-    struct server_lock_list lock_lists[2]; /* for clients without rights, and with them */
+    uint64_t drain_requests; /* counts `drain` and `undrain`, as edits of their cache file */
+    struct server_lock_list lock_lists[2]; /* for unprivileged clients, and for privileged ones */
 };
 
 /* addresses.c: appends a warning if the other members would not reach `listen`. */
 void server_address_advise(const struct config *config, const char *path, struct buf *out);
-/* Sets `only_local`, logs that warning, and tells the node the URL of the [api] port. At the start and when the membership changes. */
+/* Sets `only_local`, logs a warning if other hosts cannot reach this node, and gives the node the
+ * URL of the [api] port. Call it at the start and when the membership changes. */
 void server_address_review(struct server *s);
-void server_address_turn(struct server *s); /* finds out whether the host has lost its address */
+/* Periodically checks whether the host has lost this node's address, and updates that problem. */
+void server_address_turn(struct server *s);
 
 /* memory_limit.c: finds out whether the data comes close to the memory that raftd may use. */
 void server_memory_limit_turn(struct server *s);
 
-/* peer_port.c: whether other hosts may reach the port of the members. If they could without the
- * operator's choice, this appends a warning for a node with data, and else an error: -RD_ECONFIG. */
+/* peer_port.c: checks whether other hosts could act as members without the operator having chosen
+ * that. If so, it appends a warning for a node with data. For a node without data, it appends an
+ * error and returns -RD_ECONFIG. */
 int server_peer_port_check(const struct config *c, const char *path, bool has_data,
                            struct buf *out);
-bool server_peer_port_is_closed(const struct config *c); /* as on a host that is not set up yet */
-/* The address to listen on. 0, or -RD_ECONFIG after one log line. */
+/* Returns true if the members' port listens only on loopback because the host is not set up for a
+ * cluster yet. */
+bool server_peer_port_is_closed(const struct config *c);
+/* Stores the address on which the members' port is to listen. Returns 0, or -RD_ECONFIG after
+ * logging the reason. */
 int server_peer_port_choose(const struct server *s, struct host_port *out);
-bool server_peer_port_admits(void *server, int fd); /* for struct net_ops */
+/* Returns true if the new connection to the members' port is allowed. On a loopback port that may
+ * not be public, only root and raftd's own user are. */
+bool server_peer_port_admits(void *server, int fd);
 void server_peer_port_review(
     struct server *s); /* sets the problem; at the start, and after a reload */
 
-/* groups.c: [api] lease_cgroup. Appends a warning for each group that has no effect. */
+/* groups.c: appends a warning for each control group in [api] lease_cgroup that has no effect. */
 void server_groups_advise(const struct config *config, const char *path, struct buf *out);
-void server_groups_take(struct server *s); /* at the start, and after a reload */
+/* Passes [api] lease_cgroup to owners/. Call it at the start and after a reload. */
+void server_groups_take(struct server *s);
 const char *server_groups_trouble(const struct config *config, const struct owners *owners,
-                                  const char *group); /* as owners_trouble() */
+                                  /* Returns why this control group of [api] lease_cgroup has no
+                                   * effect, or NULL if it works. */
+                                  const char *group);
 
 /* health.c: the state of this node's disk. */
-void server_health_turn(struct server *s);                     /* tells it to the node */
-void server_health_commit(struct server *s, uint64_t took_ms); /* a log commit is durable */
-enum peer_disk server_disk(const struct server *s);            /* as all members show it */
+void server_health_turn(struct server *s); /* Reports the status of the disk to the node. */
+/* Records how long a log commit took, to detect a slow disk. */
+void server_health_commit(struct server *s, uint64_t took_ms);
+/* Returns the status of this node's disk, as all members show it. */
+enum peer_disk server_disk(const struct server *s);
 
 /* limits.c */
-/* The longest wait of the loop thread for another thread that uses a file. No claim expires by it. */
+/* Returns how long the loop thread may wait for another thread that uses a file. The time is so
+ * short that no claim expires because of it. */
 uint32_t server_patience_ms(const struct config *c);
-uint64_t server_descriptors(void);                               /* that the process may have */
-struct admin_config server_admin_config(const struct config *c); /* it borrows from `c` */
-void server_share_descriptors(struct server *s); /* the [api] port gets what sidecars leave */
+uint64_t server_descriptors(void); /* Returns the process's limit of open files. */
+/* Returns the settings of the admin socket. The result borrows its path from `c`. */
+struct admin_config server_admin_config(const struct config *c);
+/* Reports to the [api] port how many descriptors the sidecars use, so that it takes only the
+ * rest. */
+void server_share_descriptors(struct server *s);
 
 /* snapshots.c: reads the rows on disk, for members and for backups; see struct node_source. */
-void server_set_source(struct server *s); /* the node gets its snapshots from here */
+/* Installs the functions with which the node reads snapshots from the store. */
+void server_set_source(struct server *s);
 void *server_snapshot_open(struct server *s, struct node_mark *mark);
-void *server_snapshot_of_memory(struct server *s, struct node_mark *mark); /* only for backups */
-bool server_snapshots_wait(const struct server *s); /* for the disk: none can be opened now */
-bool server_snapshot_is_ready(void *snapshot);      /* its next piece has been read */
+/* Opens a snapshot of the state in memory, and stores its position in `mark`. Only backups use
+ * it. */
+void *server_snapshot_of_memory(struct server *s, struct node_mark *mark);
+/* Returns true if no snapshot can be opened now, because a closed one still waits for the disk. */
+bool server_snapshots_wait(const struct server *s);
+/* Returns true if the snapshot's next piece has been read from the disk. */
+bool server_snapshot_is_ready(void *snapshot);
 int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out);
 void server_snapshot_close(void *server, void *snapshot);
-void server_snapshots_turn(struct server *s); /* frees closed ones whose last read has ended */
-void server_snapshots_end(struct server *s);  /* waits for these, before the store is closed */
+/* Frees the closed snapshots whose last read has ended. */
+void server_snapshots_turn(struct server *s);
+/* Waits for the reads of closed snapshots, and exits the process if one hangs. Call it before the
+ * store is closed. */
+void server_snapshots_end(struct server *s);
 
 #endif

@@ -4,7 +4,7 @@
 
 struct shared_read_waiter {
     STAILQ_ENTRY(shared_read_waiter) link;
-    uint64_t read; /* the first one that begins after it has come */
+    uint64_t read; /* number of the first read that begins after the client arrived */
     mono_ms until;
     shared_read_cb *cb;
     void *client;
@@ -22,7 +22,8 @@ static void run(struct call *call)
     call_read(call, reply);
 }
 
-/* The message of the error is not used, because its advice is for the clients of keys. */
+/* Returns why a read has failed. It does not use the error's own message, whose advice is meant for
+ * the clients of keys. */
 static const char *failure_text(const struct calls *calls, int code)
 {
     if (node_is_cut_off(calls->config.node, calls->now)) {

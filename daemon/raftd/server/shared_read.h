@@ -1,7 +1,8 @@
-/* shared_read.h - lets clients without rights wait until this node's state is known to be current.
+/* shared_read.h - lets unprivileged clients wait until this node's state is known to be current.
  *
- * All waiting clients share one linearizable read, which begins after they have come. So any number
- * of them costs the cluster one read at a time. Each user bounds the number of its own clients.
+ * All waiting clients share one linearizable read, which begins after they have arrived. So any
+ * number of them costs the cluster one read at a time. Each caller limits the number of its own
+ * clients.
  *
  * Threads: loop thread only. */
 #ifndef RAFTD_RAFTD_SERVER_SHARED_READ_H
@@ -16,24 +17,29 @@ enum {
     SHARED_READ_ANSWERS_MAX = 64, /* per turn */
 };
 
-/* `doubt` is NULL if the state has every change that was committed before shared_read_wait().
- * Otherwise it says why that is not known. */
+/* Called when a client's wait has ended. `doubt` is NULL if the state has every change that was
+ * committed before shared_read_wait(), and otherwise says why that is unconfirmed. */
 typedef void shared_read_cb(void *server, void *client, const char *doubt);
 
-struct shared_read { /* shared_read_init() */
+struct shared_read { /* set up by shared_read_init() */
     struct entrance *entrance;
     void *server;
     STAILQ_HEAD(, shared_read_waiter) waiters;
-    uint64_t wanted, begun, ended, succeeded; /* numbers of reads */
-    const char *failure;                      /* of the last read that has failed */
+    uint64_t wanted, begun, ended, succeeded; /* sequence numbers of reads */
+    const char *failure;                      /* why the last failed read has failed */
 };
 
 void shared_read_init(struct shared_read *c, struct entrance *entrance, void *server);
-void shared_read_done(struct shared_read *c); /* after calls_done(). It calls no callback */
+/* Frees the waiters without calling their callbacks. Call it after calls_done(). */
+void shared_read_done(struct shared_read *c);
 void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client);
 
-void shared_read_ask(struct shared_read *c);          /* before calls_ask() */
-void shared_read_answer(struct shared_read *c);       /* calls the callbacks that are due */
-mono_ms shared_read_due(const struct shared_read *c); /* UINT64_MAX: no time is set */
+/* Starts a linearizable read if a client needs one and none is running. Call it before
+ * calls_ask(). */
+void shared_read_ask(struct shared_read *c);
+/* Calls the callbacks of the clients whose read has ended or timed out. */
+void shared_read_answer(struct shared_read *c);
+/* Returns when a read has to start or a client has to be answered, or UINT64_MAX. */
+mono_ms shared_read_due(const struct shared_read *c);
 
 #endif

@@ -1,8 +1,8 @@
 /* Reads the rows on disk, as a snapshot for a member or as a backup.
  *
- * A page that is not in memory comes from the disk, which may hang. So each snapshot has an errand,
- * which opens it and stays one piece ahead. If the files are lost or damaged, a backup gets the rows
- * from memory. */
+ * A page that is not in memory comes from the disk, which may hang. So each snapshot has a
+ * background job, which opens it and stays one piece ahead. If the files are lost or damaged, a
+ * backup gets the rows from memory. */
 #include "base/err.h"
 #include "base/log.h"
 #include "core/state/image.h"
@@ -14,20 +14,21 @@ struct snapshot {
     struct image *image; /* not NULL: the rows come from memory, and nothing else is used */
     struct errand *errand;
     struct snapshot *next_closed;
-    /* The errand's job. It reads one row ahead, because it has to know which piece is the last. */
+    /* The job's data. The job reads one row ahead, because it has to know which piece is the
+     * last. */
     struct store *store;
     struct store_snapshot *rows; /* NULL: not open */
     struct store_mark mark;
     struct store_row next;
     int more; /* result of store_snapshot_next() for `next` */
     struct buf piece;
-    void *audit;   /* of the rows so far */
-    bool is_wrong; /* they do not match the digest of the mark */
+    void *audit;   /* the digest of the rows so far */
+    bool is_wrong; /* the rows do not match the digest in `mark` */
 };
 
-/* ---- The errand ---- */
+/* ---- The background job ---- */
 
-/* The first run opens the rows, and each later one reads a piece. */
+/* Opens the rows in the job's first run, and reads one piece in each later run. */
 static void read_rows(void *job)
 {
     struct snapshot *s = job;
@@ -51,8 +52,9 @@ static void read_rows(void *job)
 
 /* ---- Loop thread ---- */
 
-/* The rows usually open at once. If the disk is slow, the errand goes on and brings their first
- * pages into memory for the next attempt. */
+/* Opens a snapshot of the rows on disk, and stores its position in `mark`. Returns NULL if it fails
+ * or the disk is slow. The background job then continues, and brings the first pages into memory
+ * for the next attempt. */
 void *server_snapshot_open(struct server *s, struct node_mark *mark)
 {
     if (server_snapshots_wait(s)) {
@@ -68,7 +70,7 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
         server_snapshot_close(s, snapshot);
         return NULL;
     }
-    if (!snapshot->rows) { /* the mark cannot be read */
+    if (!snapshot->rows) { /* the checkpoint's position cannot be read */
         server_files_suspect(s, false);
         server_snapshot_close(s, snapshot);
         return NULL;
@@ -105,7 +107,7 @@ static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
 {
     struct server *s = arg;
 
-    if (to == s->config->node_id) { /* it loads the rows that it has just written */
+    if (to == s->config->node_id) { /* the node loads the rows that it has just written */
         return server_snapshot_open(s, mark);
     }
     void *snapshot = server_files_verdict(s) ? NULL : server_snapshot_open(s, mark);
@@ -140,7 +142,7 @@ int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf
     return more;
 }
 
-/* Its errand must have ended. */
+/* Frees a snapshot whose background job has ended. */
 static void snapshot_free(struct server *s, struct snapshot *snapshot)
 {
     (void)errand_close(snapshot->errand, 0);

@@ -10,12 +10,13 @@
 enum { STALL_KEPT = 4 };
 
 struct stall {
-    uint64_t took_ms[STALL_KEPT]; /* + 1, of the last commits; 0: none yet */
+    uint64_t took_ms[STALL_KEPT]; /* durations of the last commits, plus 1; 0 if unused */
     uint32_t next;
 };
 
 void stall_committed(struct stall *s, uint64_t took_ms);
-/* A commit that takes longer than this hangs. The fastest of the last commits sets the limit. */
+/* Returns after how many ms a commit counts as hanging: `timeout_ms`, or a multiple of the fastest
+ * recent commit if that is longer. */
 uint64_t stall_after(const struct stall *s, uint64_t timeout_ms);
 
 #endif
