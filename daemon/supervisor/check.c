@@ -10,18 +10,19 @@
 
 enum {
     END_MS = 2000,     /* for the checker to kill the last check */
-    FIRST_MS = 500,    /* a standby enters the line after this time, even without a result */
+    FIRST_MS = 500,    /* a standby joins the queue after this time, even without a result */
     AGAIN_MS = 1000,   /* between two starts of a standby's checker */
     REFUSAL_MS = 3000, /* for a planned move to see why --ready has failed, also on slow disks */
     /* The default of --check-start for a lock that follows the leader. No member leads while the
-     * applications stop for a hand-over, so it is longer than their grace period. */
+     * applications stop for a handover, so it is longer than their grace period. */
     FOLLOW_MS = ADMIN_GRACE_DEFAULT_MS + 30000,
 };
 
 static const char has_died[] = "the process exec-check, which runs the check, has died";
 static const struct cause not_run = {.code = CAUSE_CHECK_NOT_RUN};
 
-/* The checker exists before the program, so the job does not count it as one of its processes. */
+/* Starts the subprocess that runs the check. Returns 0, or an error. It is started before the
+ * program, so that the job does not count it as one of the program's processes. */
 static int start_checker(struct check *c, const struct resource_context *context)
 {
     c->task.ctl = context->ctl;
@@ -37,7 +38,8 @@ static int start_checker(struct check *c, const struct resource_context *context
     return 0;
 }
 
-/* True: it has ended. */
+/* Discards the checker's reports, and kills it if it is overdue. Returns true once the checker has
+ * ended. */
 static bool await_end(struct check *c)
 {
     struct checker_report ignored;
@@ -65,7 +67,8 @@ static void replace_checker(struct check *c)
     subprocess_dismiss(&c->checker);
 }
 
-/* The results of an outdated checker do not count. It ends before the next one starts. */
+/* Returns true while an outdated checker is still ending. Its results are discarded, and the next
+ * checker starts only after it. */
 static bool is_ending(struct check *c)
 {
     c->is_outdated = c->is_outdated && !await_end(c);
@@ -81,9 +84,10 @@ static void stop(struct resource *r, struct resource_context *context)
     r->due = ctl_deadline(c->checker.pid ? END_MS : 0);
 }
 
-/* ---- Of a holder ---- */
+/* ---- The check of a holder ---- */
 
-/* A check that is new to a service that runs does not make it `starting` again. */
+/* Starts a holder's checker if there is a script, and reports the resource's state. Adding a check
+ * to a running service does not make the service `starting` again. */
 static void begin_checks(struct check *c, const struct resource_context *context)
 {
     struct resource *r = &c->resource;
@@ -111,7 +115,8 @@ static void start(struct resource *r, struct resource_context *context)
     begin_checks(c, context);
 }
 
-/* raftctl follows the checker's plan, so that a reload gives no new time for the start. */
+/* Notifies the checker that the program has started or restarted. raftctl tracks the start period,
+ * too, so that a reload does not extend it. */
 static void tell_start(struct check *c, const struct resource_context *context)
 {
     if (!c->task.began || (c->restarts != context->restarts && c->task.has_passed)) {
@@ -130,7 +135,8 @@ static void end_checks(struct check *c)
     c->resource.fds[0] = -1;
 }
 
-/* A check could disturb the operator's work, so none runs in a pause. */
+/* Suspends the checks when the lock is paused or resumed, because a check could disturb the
+ * operator's work. They begin anew after the pause. */
 static void follow_pause(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
@@ -182,7 +188,8 @@ static void take_report(struct check *c, const struct resource_context *context)
     }
 }
 
-/* A program that was told to end may fail its check, and must still get its time to stop. */
+/* Polls a holder's check in each pass of the loop. The checks end as soon as the program is asked
+ * to stop, because it may then fail its check, and must still get its time to stop. */
 static void turn(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
@@ -205,7 +212,7 @@ static void turn(struct resource *r, struct resource_context *context)
     }
 }
 
-/* ---- Of a standby ---- */
+/* ---- The checks of a standby ---- */
 
 static void fail_standby(struct check *c, const char *why)
 {
@@ -213,7 +220,8 @@ static void fail_standby(struct check *c, const char *why)
     (void)snprintf(c->last.why, sizeof c->last.why, "%.500s", why);
 }
 
-/* A10. A later run may have passed by now, but it is no answer to the move. */
+/* Records the result of a standby's check. A failed run for a planned move is kept for a while,
+ * because a later run that passes is no answer to that move (A10). */
 static void take_result(struct check *c, const struct checker_report *report)
 {
     if (report->move_began > c->last.move_began && report->news != CHECKER_PASSED) {
@@ -243,7 +251,8 @@ static void follow_checker(struct check *c, const struct resource_context *conte
     }
 }
 
-/* The work on a drained host may have broken what the last result is about. */
+/* Restarts the checker and discards its last result when the host is undrained, because the
+ * maintenance may have broken what was checked. */
 static void follow_drain(struct check *c, bool is_drained)
 {
     if (c->was_drained && !is_drained) {
@@ -254,8 +263,8 @@ static void follow_drain(struct check *c, bool is_drained)
     c->was_drained = is_drained;
 }
 
-/* A10. The last result may be from before a fault, so a planned move waits for a new one. A checker
- * that is replaced meanwhile is asked again. */
+/* Asks the checker for a fresh run of --ready when a planned move needs one, because the last
+ * result may predate a fault (A10). A checker that is replaced meanwhile is asked again. */
 static void follow_consultation(struct check *c, struct resource_context *context)
 {
     const uint64_t wanted = context->supervisor->consultation;
@@ -273,7 +282,8 @@ static void follow_consultation(struct check *c, struct resource_context *contex
     resource_limit_consulted(context, c->consulted);
 }
 
-/* After a reload, the last result counts until the new checker has one. */
+/* Returns whether this standby is fit according to its check or --ready. After a reload, the last
+ * result counts until the new checker has one. */
 static struct fitness judge(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
@@ -331,7 +341,8 @@ static void turn_standby(struct resource *r, struct resource_context *context)
 
 /* ---- The options ---- */
 
-/* A program or a unit runs only on the holder, so no standby could pass its check. */
+/* Returns the script that a checker of this mode runs, or NULL. A standby gets none if the lock has
+ * a program or a unit, because those run only on the holder, so no standby could pass. */
 static const char *script_of(enum checker_mode mode, const struct invocation *inv)
 {
     if (mode == CHECKER_OF_STANDBY && (inv->rest[0] || inv->units.count)) {
@@ -347,8 +358,9 @@ bool check_follows_leader(const struct invocation *inv)
     return script && script_is_leader_check(script);
 }
 
-/* The candidate on the new leader asks for the lock by itself. So a holder that does not lead
- * reports a failure only if that has not happened within --check-start. */
+/* Adjusts the rules for a lock that follows the leader. The candidate on the new leader requests
+ * the lock by itself, so a holder that does not lead reports a failure only if that has not
+ * happened within --check-start. */
 static void allow_for_hand_over(struct check_rules *rules, const struct invocation *inv)
 {
     const uint64_t allowed_ms = options_number(inv, OPT_CHECK_START, FOLLOW_MS);
@@ -359,11 +371,12 @@ static void allow_for_hand_over(struct check_rules *rules, const struct invocati
 
 static void reload(struct resource *r, struct resource_context *context)
 {
-    static struct check next; /* large */
+    static struct check next; /* too large for the stack */
     struct check *c = r->self;
     const char *script = c->task.script ? c->task.script : "";
 
-    (void)check_open(&next, c->task.mode, context->inv, &next.resource.error); /* it was checked */
+    /* validated earlier */
+    (void)check_open(&next, c->task.mode, context->inv, &next.resource.error);
     const bool is_same = strcmp(script, next.task.script ? next.task.script : "") == 0 &&
                          memcmp(&c->task.rules, &next.task.rules, sizeof next.task.rules) == 0;
     c->task.script = next.task.script;
@@ -387,7 +400,7 @@ int check_open(struct check *c, enum checker_mode mode, const struct invocation 
     const struct {
         uint64_t *value;
         enum option_id id;
-        enum option_id other_user; /* than --check */
+        enum option_id other_user; /* the option besides --check that uses it */
     } settings[] = {{&c->task.rules.interval_ms, OPT_CHECK_INTERVAL, OPT_READY},
                     {&c->task.rules.timeout_ms, OPT_CHECK_TIMEOUT, OPT_READY},
                     {&c->task.rules.failures, OPT_CHECK_FAILURES, OPT_CHECK},

@@ -1,5 +1,6 @@
-/* check.h - the resources of --check and --ready (process/checker.h). That of a holder fails when its
- * check does. The other two only say whether a standby is fit. Threads: one. */
+/* check.h - the resources that run --check and --ready (process/checker.h). A holder's check is a
+ * resource that fails when the check does. A standby's check and --ready only report whether the
+ * standby is fit. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_CHECK_H
 #define RAFTD_SUPERVISOR_CHECK_H
 
@@ -8,28 +9,29 @@
 #include "supervisor/process/subprocess.h"
 
 struct check {
-    struct resource resource; /* it has the socket while reports matter */
+    struct resource resource; /* has the checker's socket while its reports matter */
     struct checker_task task;
     struct subprocess checker;
-    uint64_t told; /* the checker knows of so many starts of the program; 0: it rests */
-    struct checker_report last;    /* of a standby; `began` is 0 before the first */
-    struct checker_report refusal; /* the last run for a planned move that has failed, */
-    mono_ms refuses_until;         /* and how long it counts instead of `last` */
-    mono_ms started_at;            /* the checker, or the checks of a holder */
-    uint64_t restarts;             /* of the context, when a checker was last told */
+    uint64_t told; /* starts of the program that the checker knows of; 0 while it is idle */
+    struct checker_report last;    /* a standby's last result; `began` is 0 before the first */
+    struct checker_report refusal; /* the last failed run for a planned move */
+    mono_ms refuses_until;         /* until this time, that run overrides `last` */
+    mono_ms started_at;            /* when the checker, or the checks of a holder, started */
+    uint64_t restarts;             /* the context's `restarts` when a checker was last notified */
     uint64_t asked,
-        consulted;    /* the last consultation that --ready was asked for, and has answered */
-    mono_ms asked_at; /* 0: the present checker was not asked */
-    bool was_drained; /* at the last verdict of a standby */
+        consulted;    /* the last consultation that --ready was asked for, and that it answered */
+    mono_ms asked_at; /* 0 if the current checker was not asked */
+    bool was_drained; /* at the last evaluation of a standby's fitness */
     bool is_due;      /* a new checker has to start */
-    bool is_outdated; /* the checker is from before a reload or an undrain, and is ending */
+    bool is_outdated; /* the checker predates a reload or an undrain, and is ending */
 };
 
 /* Returns true if the lock follows the leader: it has neither a program nor units, and its check is
  * `raftctl is-leader`. That check then says where the lock belongs, and not whether a host works. */
 bool check_follows_leader(const struct invocation *inv);
 
-/* Reads the options. Without a script, it is idle until a reload. 0, or -RD_EUSAGE. */
+/* Initializes the check resource from the options. Without a script, the resource is idle until a
+ * reload. Returns 0 or -RD_EUSAGE. */
 int check_open(struct check *c, enum checker_mode mode, const struct invocation *inv,
                struct ctl_error *e);
 

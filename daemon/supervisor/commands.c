@@ -38,7 +38,8 @@ static bool runs_service(const struct invocation *inv, const struct claim_kind *
            inv->set[OPT_ATTACH] || (inv->set[OPT_CHECK] && kind == &claim_of_lock);
 }
 
-/* A wait of 0 is one try, for which raftd has its usual time. */
+/* Builds the loop's plan from the options. A `wait_ms` of 0 means a single attempt, for which raftd
+ * gets the usual timeout. */
 static struct loop_plan plan_of(const struct ctl *ctl, const struct invocation *inv,
                                 const struct claim_kind *kind, uint64_t wait_ms)
 {
@@ -64,14 +65,16 @@ static int result_of(int code, struct ctl_error *e)
     return code < 0 ? e->code : code;
 }
 
-/* Such as for a socket path that is too long: the usage would not help. */
+/* Turns a usage error in `e` into -RD_EINVALID, and returns `code`. This is for errors where the
+ * usage text would not help, such as a socket path that is too long. */
 static int without_usage(int code, struct ctl_error *e)
 {
     e->code = code == -RD_EUSAGE ? -RD_EINVALID : e->code;
     return code;
 }
 
-/* The name is a copy, because the keeper overwrites its command line. */
+/* Validates --name, and fills `out` with the name and a hash of the command. The name is copied,
+ * because exec-keeper overwrites its command line. */
 static int describe_exec(const struct invocation *inv, struct exec_facts *out, struct ctl_error *e)
 {
     const char *name = inv->text[OPT_APPLICATION];
@@ -122,7 +125,8 @@ struct blob *lock_value(const struct invocation *inv, const char *value)
     return blob_copy(value, strlen(value));
 }
 
-/* Takes over the reference of the value. */
+/* Validates the lock's name, and runs the loop unless this is a dry run. Takes over the plan's
+ * reference to the lock's value. */
 static int supervise_lock(struct loop_plan *plan, struct ctl_error *e)
 {
     int code = lock_name_read(plan->inv->args[0], &plan->contestant.name, e);
@@ -148,8 +152,8 @@ int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resourc
 
 /* ---- lock ---- */
 
-struct holding {                  /* all that `lock` may have */
-    struct invocation given, inv; /* without the file, and with it */
+struct holding {                  /* all state of the command `lock` */
+    struct invocation given, inv; /* the options without the lock file, and with it */
     struct ctl ctl;
     struct loop_plan plan;
     struct reload reload;
@@ -158,10 +162,11 @@ struct holding {                  /* all that `lock` may have */
     struct addresses addresses;
     struct units units;
     struct route route;
-    struct buf parts; /* of the plan's contestant */
+    struct buf parts; /* the text of `parts` in the plan */
 };
 
-/* Subprocesses and guardians overwrite their command lines, and raftctl may hold the lock again. */
+/* Replaces each string by a heap copy. Subprocesses and guardians overwrite their command lines,
+ * and raftctl still needs the options when it holds the lock again. */
 static void copy_texts(const char **texts, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -209,8 +214,9 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
     return code ? code : unsupervised_check(inv, runs_service(inv, &claim_of_lock), e);
 }
 
-/* The same on all hosts, whatever the order, the interfaces and the prefix lengths are. The parts
- * keep the order. */
+/* Fills `out` with a hash and a text that describe the lock's addresses, units and --attach, so
+ * that raftd can compare hosts. The hash ignores order, interfaces and prefix lengths. The text
+ * keeps the order. */
 static void describe_setup(struct holding *h, struct contestant_facts *out)
 {
     out->setup = 0;
@@ -265,13 +271,14 @@ static int open_resources(struct holding *h, struct ctl_error *e)
     return code;
 }
 
-/* A reload may add the script. */
+/* Returns the check's resource, or NULL if it is not needed. It is also needed without a script if
+ * a reload may add one. */
 static struct resource *resource_of(struct check *c, const struct loop_plan *plan)
 {
     return c->task.script || plan->reload ? &c->resource : NULL;
 }
 
-/* The order is that of docs/design/supervisor.md. */
+/* Adds the lock's resources to the plan, in the start order of docs/design/supervisor.md. */
 static void add_resources(struct holding *h, struct loop_plan *plan)
 {
     const struct invocation *inv = &h->inv;
@@ -290,7 +297,7 @@ static void add_resources(struct holding *h, struct loop_plan *plan)
 
 static uint64_t doubt_ms_of(const struct invocation *inv)
 {
-    static struct check standby; /* large */
+    static struct check standby; /* too large for the stack */
     const struct check_rules *rules = &standby.task.rules;
 
     (void)check_open(&standby, CHECKER_OF_STANDBY, inv, &standby.resource.error);
@@ -300,7 +307,8 @@ static uint64_t doubt_ms_of(const struct invocation *inv)
                : 0;
 }
 
-/* The part of the plan that a reload can change. The same value keeps its blob. */
+/* Sets the part of the plan that a reload can change from the current options. An unchanged value
+ * keeps its blob. */
 static void tune(void *holding)
 {
     struct holding *h = holding;
@@ -359,7 +367,7 @@ static int hold(struct holding *h, struct ctl_error *e)
     return contend(h, e);
 }
 
-/* ---- The file ---- */
+/* ---- The lock file ---- */
 
 static bool has_long_socket(const struct invocation *inv)
 {
@@ -397,7 +405,8 @@ static void find_warnings(struct holding *h, bool is_for_systemd)
     warnings_find(inv, is_for_systemd);
 }
 
-/* For the reader (reader.h), in a process of its own. */
+/* Reads and validates the lock file for a reload, in a process of its own. This is the
+ * reader_try_fn of reader.h. */
 static const struct invocation *try_file(void *holding, bool is_asked, struct ctl_error *e)
 {
     struct holding *h = holding;
@@ -425,7 +434,8 @@ static const struct invocation *try_file(void *holding, bool is_asked, struct ct
     return &h->inv;
 }
 
-/* Of the file, it uses only the socket. */
+/* Runs the loop outside the queue, because the lock file has an error. Only the socket is taken
+ * from the file. */
 static int stay_outside(struct holding *h, struct ctl_error *e)
 {
     const char *socket = has_long_socket(&h->inv) ? NULL : h->inv.text[OPT_SOCKET];
@@ -472,7 +482,8 @@ static int try_out(struct holding *h, struct ctl_error *e)
     return dry_run_report(&h->ctl, &h->inv, h->units.names.text + h->units.names.companions, e);
 }
 
-/* --reload and --free-units take no other option. */
+/* Runs `lock --reload` or `lock --free-units`, after checking that no other option or command is
+ * given. */
 static int run_alone(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const enum option_id own = inv->set[OPT_RELOAD] ? OPT_RELOAD : OPT_FREE_UNITS;
@@ -492,7 +503,7 @@ static int run_alone(struct ctl *ctl, const struct invocation *inv, struct ctl_e
 
 int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *e)
 {
-    static struct holding h; /* large, and it keeps the copies */
+    static struct holding h; /* too large for the stack; owns the copied strings */
     struct invocation *inv = &h.inv;
 
     if (given->set[OPT_RELOAD] || given->set[OPT_FREE_UNITS]) {

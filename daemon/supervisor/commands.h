@@ -10,10 +10,13 @@
 
 run_fn exec_run, lock_run;
 
-/* A new blob with --value, or else with `value`. If that is NULL, it has the name of this host. */
+/* Returns the lock's value as a new blob: --value if it is given, or else `value`, or the host name
+ * if `value` is NULL. */
 struct blob *lock_value(const struct invocation *inv, const char *value);
 
-/* For `once`: as `raftctl -q lock --wait-timeout 0`, with one more resource before the program. */
+/* Tries once to take the lock and run the program, like `raftctl -q lock --wait-timeout 0`. `once`
+ * uses this, with `record` as one more resource before the program. Returns the exit status, or an
+ * error. */
 int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resource *record,
              struct ctl_error *e);
 

@@ -14,18 +14,19 @@
 
 enum { ASK_MS = 1500 };
 
-/* NULL: the lock is free, or raftd has not answered. */
+/* Asks raftd for the lock's holder. Returns the answer, which the caller owns, or NULL if the lock
+ * is free or raftd has not answered. */
 static json_t *ask_for_holder(const struct ctl *ctl, const struct invocation *inv,
                               const struct contestant_facts *lock)
 {
-    static struct ctl_error ignored; /* large */
+    static struct ctl_error ignored; /* too large for the stack */
     struct admin_request request = {.note_flags = lock->note_flags};
     struct ctl own = *ctl;
 
     own.client = NULL;
     own.quiet = true;
     own.timeout_ms = min_u64(own.timeout_ms, ASK_MS);
-    (void)lock_name_read(inv->args[0], &request.key, &ignored); /* it was checked */
+    (void)lock_name_read(inv->args[0], &request.key, &ignored); /* validated earlier */
     uplink_fill_setup(lock, &request);
     json_t *holder = command_query(&own, "holder", request, &ignored);
     admin_request_done(&request);
@@ -58,10 +59,11 @@ static json_t *json_of_names(const char *list)
     return names;
 }
 
-/* A script is shown as the shell gets it. */
+/* Returns a new JSON object with the name, value and line of one key of the lock file. A script is
+ * shown as the shell gets it. */
 static json_t *json_of_key(enum option_id id, const char *text, uint32_t line)
 {
-    static struct ctl_error printable; /* large */
+    static struct ctl_error printable; /* too large for the stack */
     struct buf value = BUF_INIT;
 
     if (ctl_options[id].script) {

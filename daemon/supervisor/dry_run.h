@@ -6,13 +6,13 @@
 #include "client/options.h"
 #include "supervisor/uplink.h"
 
-/* Adds a warning if the holder has other addresses or units. Without an answer of raftd, it adds
- * none. Of `lock`, it does not use the name and the value. */
+/* Adds a warning to `inv` if the current holder has other addresses or units than `lock`. Adds none
+ * if raftd does not answer. The name and the value in `lock` are not used. */
 void dry_run_compare(const struct ctl *ctl, struct invocation *inv,
                      const struct contestant_facts *lock);
 
-/* Prints the keys as they were understood, the warnings, and the verdict. Scripts read the verdict,
- * so stdout has nothing else. `companions` has names with blanks between them. */
+/* Prints the keys as they were understood, the warnings, and the result. Scripts read the result,
+ * so stdout has nothing else. `companions` is a space-separated list of unit names. */
 int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *companions,
                    struct ctl_error *e);
 

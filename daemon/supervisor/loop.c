@@ -18,20 +18,20 @@
 
 enum {
     POLL_MS_MAX = 60000,
-    FITNESS_MS = 250, /* between two calls of `judge` */
+    FITNESS_MS = 250, /* between two evaluations of the host's fitness */
     NICE_OF_UNITS = -15,
 };
 
 struct loop {
     struct loop_plan plan;
-    const struct loop_plan *callers; /* a reload changes it */
+    const struct loop_plan *callers; /* the caller's plan, which a reload changes */
     struct supervisor supervisor;
     struct resource_context context;
     struct uplink link;
     struct program last;
     struct notifier notifier;
     struct ctl ctl;
-    /* Copies, because the keeper and the guardian overwrite their command lines. */
+    /* Copies, because exec-keeper and the guardian overwrite their command lines. */
     char program[PATH_MAX], socket[PATH_MAX];
     mono_ms fitness_at;
     mono_ms awake_since; /* the time of the last event, plus the timeout of a sleep after it */
@@ -40,7 +40,8 @@ struct loop {
 
 /* ---- Effects ---- */
 
-/* If it cannot be started, the TTL applies. */
+/* Replaces the guardian that removes this candidate from the queue if raftctl dies. If the guardian
+ * cannot be started, the lease's TTL applies instead. */
 static void guard_place(struct resource_context *c)
 {
     guard_end(&c->stand_in);
@@ -55,7 +56,7 @@ static void reset(struct resource *r)
     r->due = UINT64_MAX;
 }
 
-/* NULL: it is down. */
+/* Returns the resource with this index, or NULL if it is down. */
 static struct resource *live(const struct loop *l, uint32_t number)
 {
     return l->supervisor.tenure.resources[number] == RESOURCE_DOWN ? NULL
@@ -143,7 +144,8 @@ static void tell(struct loop *l, const struct supervisor_event *event)
     notifier_follow(&l->notifier, &l->context);
 }
 
-/* The first reason counts. Each resource is asked, so that it reads its descriptors. */
+/* Asks the resources whether this standby is fit, and passes the worst result, with its first
+ * reason, to the supervisor. Every resource is asked, so that it reads its descriptors. */
 static void look_at_fitness(struct loop *l)
 {
     struct supervisor_event *event = &l->context.fitness;
@@ -230,7 +232,8 @@ static void mind_file(struct loop *l)
     }
 }
 
-/* Later the program gets them, or they stay pending. */
+/* Returns the descriptor from which the loop reads signals, or -1 once the program has started or a
+ * stop has begun. From then on, the program gets the signals, or they stay pending. */
 static int signals_fd(const struct loop *l)
 {
     const struct supervisor *s = &l->supervisor;
@@ -238,7 +241,9 @@ static int signals_fd(const struct loop *l)
     return s->phase < PHASE_STOPPING && !supervisor_has_program(s) ? l->context.relay.fd : -1;
 }
 
-/* The program comes before the link: if it has ended by itself, a loss no longer matters. */
+/* Runs one pass of the loop, which feeds all pending events to the supervisor. The program is
+ * polled before the connection, because a lost claim no longer matters if the program has ended by
+ * itself. */
 static void take_turn(struct loop *l)
 {
     struct supervisor_event event = {.type = EVENT_SIGNAL};
@@ -299,7 +304,8 @@ static void run(struct loop *l)
     }
 }
 
-/* In a guardian, which has closed all descriptors, or for --clean-up. */
+/* Stops the resources and releases the lock after raftctl has died. Runs in a guardian, which has
+ * closed all descriptors, or for --clean-up. */
 static void orphaned(void *loop)
 {
     struct loop *l = loop;
@@ -328,7 +334,9 @@ void loop_plan_add(struct loop_plan *plan, struct resource *r)
     }
 }
 
-/* The arguments of raftctl are one after the other in memory. */
+/* Returns the settings for spawning child processes, including the memory of the command line,
+ * which they overwrite with their titles. It relies on raftctl's arguments being contiguous in
+ * memory. */
 static struct spawn spawn_of(struct loop *l)
 {
     char *const *last = l->plan.inv->rest - 1;
@@ -344,7 +352,8 @@ static struct spawn spawn_of(struct loop *l)
                           .arg = l};
 }
 
-/* The notifier comes first, so that it is the last resource to stop. A reload may add --notify. */
+/* Adds the notifier, the caller's resources and the program to the loop. The notifier comes first,
+ * so that it stops last. It is also added if a reload may add --notify. */
 static void add_resources(struct loop *l, const struct loop_plan *plan)
 {
     l->plan.settings.resources_count = 0;
@@ -389,7 +398,7 @@ static int result_of(const struct outcome *o, struct ctl_error *e)
 
 int loop_run(const struct loop_plan *plan, struct ctl_error *e)
 {
-    static struct loop l;                      /* large */
+    static struct loop l;                      /* too large for the stack */
     const char *around = getenv("RAFTD_HELD"); /* NOLINT(concurrency-mt-unsafe): one thread */
 
     prepare(&l, plan);

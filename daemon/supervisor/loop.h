@@ -1,6 +1,5 @@
-/* loop.h - runs a supervisor (supervisor/rules/supervisor.h) until it is done: the only poll() of a
- * holder.
- * Threads: one. */
+/* loop.h - the event loop that runs a supervisor (supervisor/rules/supervisor.h) until it is done.
+ * It has the only poll() of a holder. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_LOOP_H
 #define RAFTD_SUPERVISOR_LOOP_H
 
@@ -8,7 +7,7 @@
 #include "supervisor/service.h"
 #include "supervisor/uplink.h"
 
-struct loop_plan { /* all borrowed */
+struct loop_plan { /* all pointers are borrowed */
     const struct ctl *ctl;
     const struct invocation *inv;
     struct supervisor_settings settings; /* the loop fills in the traits and the texts */
@@ -18,14 +17,15 @@ struct loop_plan { /* all borrowed */
     struct contestant_facts contestant;
     struct exec_facts exec;
     struct service *service; /* may be NULL */
-    struct reload *reload;   /* may be NULL. It changes `contestant` and the times of `settings` */
-    struct answer
-        left; /* `lease` and `revision` of a raftctl that was killed; zeros: this is none */
+    /* may be NULL. A reload changes the lock's facts and the times of `settings` */
+    struct reload *reload;
+    struct answer left; /* `lease` and `revision` of a killed raftctl to clean up after; or zeros */
 };
 
 void loop_plan_add(struct loop_plan *plan, struct resource *r); /* NULL is ignored */
 
-/* The exit status, or an error with its status. It does not return if a signal ends raftctl. */
+/* Runs the supervisor until it is done. Returns the exit status, or a negative error with the
+ * status in `e`. Does not return if a signal ends raftctl. */
 int loop_run(const struct loop_plan *plan, struct ctl_error *e);
 
 #endif

@@ -55,8 +55,9 @@ static void run_script(const struct resource_context *c, const char *role)
     buf_done(&why);
 }
 
-/* Meanwhile, the kernel reaps what the scripts have left behind. After a slow script, only the newest
- * role is still of use. */
+/* Waits for the next role from raftctl, and returns false when the socket is closed. With
+ * `is_late`, after a slow script, it skips to the newest role. Meanwhile, the kernel reaps what the
+ * scripts have left behind. */
 static bool await_role(char *role, bool is_late)
 {
     (void)signal(SIGCHLD, SIG_IGN);
@@ -69,7 +70,8 @@ static bool await_role(char *role, bool is_late)
     return has_role;
 }
 
-/* MASTER must not end after the BACKUP that follows it. */
+/* Waits until the notifier of a dead raftctl has exited, so that its script for MASTER does not end
+ * after the following script for BACKUP. */
 static void await_predecessor(pid_t pid)
 {
     struct pollfd end = {.fd = pid ? (int)syscall(SYS_pidfd_open, pid, 0) : -1, .events = POLLIN};
@@ -80,7 +82,8 @@ static void await_predecessor(pid_t pid)
     }
 }
 
-/* As a subreaper, it keeps a daemon of the script from counting as a process of the program. */
+/* The main function of exec-notify: runs the script for each role. The process is a subreaper, so
+ * that a daemon of the script does not count as a process of the program. */
 static void run(void *notifier)
 {
     const struct notifier *n = notifier;
@@ -103,7 +106,8 @@ static void publish(const struct notifier *n)
     }
 }
 
-/* Two scripts never run at the same time, so a role waits for the end of an outdated subprocess. */
+/* Sends the pending role to the subprocess, which is started if needed. The role waits for an
+ * outdated subprocess to end, so that two scripts never run at the same time. */
 static void pass_on(struct notifier *n)
 {
     char none;
@@ -142,8 +146,8 @@ static void start(struct resource *r, struct resource_context *c)
     (void)resource_report(r, EVENT_UP);
 }
 
-/* Ends the delay of the release when the script for BACKUP is over. The subprocess shows that by
- * its own end, so it is dismissed as soon as it has got the role. */
+/* Ends the delay of the release when the script for BACKUP is over. The subprocess signals that by
+ * exiting, so it is asked to exit as soon as it has got the role. */
 static void turn(struct resource *r, struct resource_context *c)
 {
     struct notifier *n = r->self;
@@ -183,7 +187,8 @@ static void stop(struct resource *r, struct resource_context *c)
     }
 }
 
-/* The script for MASTER may still be running when the stop begins. */
+/* Returns the longest time in ms for which --notify can delay a release. That is twice the timeout,
+ * because the script for MASTER may still be running when the stop begins. */
 uint64_t notifier_longest_ms(const struct invocation *inv)
 {
     return inv->set[OPT_NOTIFY] ? 2 * options_number(inv, OPT_NOTIFY_TIMEOUT, SCRIPT_MS) : 0;
@@ -238,7 +243,8 @@ static bool await_subprocess(const struct notifier *n, uint64_t ms)
     return poll(&end, 1, (int)(ms - SILENT_MS)) != 0;
 }
 
-/* A service manager would kill the script that runs. */
+/* Waits for a limited time until the last --notify script has ended, because a service manager
+ * would kill the script when raftctl exits. */
 void notifier_finish(struct notifier *n)
 {
     if (!n->context) {

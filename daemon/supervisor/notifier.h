@@ -1,5 +1,5 @@
 /* notifier.h - the subprocess `exec-notify`, which runs the script of --notify for each new role,
- * one after the other. It skips roles that a slow script has outlasted.
+ * one after the other. It skips roles that were superseded while a slow script ran.
  *
  * The script may be what stops the service. So the notifier is also a resource: unless the holder
  * has failed or lost its lock, the release waits until the script for BACKUP has ended or timed
@@ -13,21 +13,23 @@
 struct notifier {
     struct resource resource;
     bool delays_release; /* the script for BACKUP has yet to end */
-    mono_ms warns_at;    /* when to say that the release waits; 0: that was said */
+    mono_ms warns_at;    /* when to print that the release is waiting; 0 once printed */
     const struct resource_context *context;
     struct subprocess subprocess;
-    const char *role;      /* the last one */
-    bool is_due;           /* no subprocess has got it yet */
+    const char *role;      /* the most recent role */
+    bool is_due;           /* the role has not been sent to a subprocess yet */
     bool is_outdated;      /* the subprocess has the options from before a reload, and is ending */
-    mono_ms renotified_at; /* the last `renotify_at` of the context that was obeyed */
+    mono_ms renotified_at; /* the last `renotify_at` of the context that was handled */
     pid_t *published;      /* the subprocess, in memory that the guardian shares; may be NULL */
-    pid_t predecessor;     /* the subprocess of a raftctl that has died; 0: none */
+    pid_t predecessor;     /* the subprocess of a raftctl that has died; 0 if none */
 };
 
-void notifier_open(struct notifier *n);      /* before the guardian is started */
+void notifier_open(struct notifier *n);      /* call before starting the guardian */
 void notifier_take_over(struct notifier *n); /* in the guardian, after raftctl has died */
-void notifier_follow(struct notifier *n, const struct resource_context *c); /* after each step */
-/* The next role gets the new options. */
+/* call after each step */
+void notifier_follow(struct notifier *n, const struct resource_context *c);
+/* Ends the subprocess after its current script, so that the next role is notified with the reloaded
+ * options. */
 void notifier_reload(struct notifier *n);
 void notifier_finish(struct notifier *n);
 

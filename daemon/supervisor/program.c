@@ -12,7 +12,7 @@
 #include "client/output.h"
 #include "supervisor/process/pin.h"
 
-enum { LOOK_MS_MIN = 10, LOOK_MS_MAX = 2000 }; /* between two looks at the control groups */
+enum { LOOK_MS_MIN = 10, LOOK_MS_MAX = 2000 }; /* between two checks of the control groups */
 enum { DAEMONIZE_MS = 10000 }; /* a program that starts a daemon exits within this time */
 
 /* ---- The start ---- */
@@ -30,14 +30,15 @@ static int set_number(const char *name, uint64_t value)
     return set_text(name, text);
 }
 
-/* A raftctl inside the program finds the lock in RAFTD_HELD, and does not wait for it. */
+/* Sets the environment variables that describe the lock. Returns nonzero on failure. A nested
+ * raftctl finds the lock in RAFTD_HELD, and so does not wait for it. */
 static int set_lock(const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     struct buf held = BUF_INIT;
     char lease[24];
 
-    if (!t->lease) {                   /* exec within lock: the fence is a term again */
+    if (!t->lease) {                   /* exec within lock: the fencing token is a term again */
         return unsetenv("RAFTD_LOCK"); /* NOLINT(concurrency-mt-unsafe): one thread */
     }
     (void)snprintf(lease, sizeof lease, "%" PRIx64, t->lease);
@@ -104,7 +105,7 @@ static void start(struct resource *r, struct resource_context *c)
     r->fds[1] = c->relay.fd;
 }
 
-/* ---- How it has ended ---- */
+/* ---- The end of the program ---- */
 
 static int not_run(const char *name, int error, struct ctl_error *e)
 {
@@ -134,8 +135,10 @@ static int judge(const struct job *j, const char *name, struct ctl_error *e)
     return j->not_run ? not_run(name, j->not_run, e) : 0;
 }
 
-/* A signal that raftctl has got, too, was meant to end the program. That releases a lock. For the
- * leadership it is a stop, because only a finished program keeps it from moving. */
+/* Returns the reason for the release after the program has ended. A signal that raftctl has
+ * received, too, was meant to end the program, and counts as a normal release of a lock. For the
+ * leadership it counts as a stop, because only a finished program keeps the leadership from
+ * moving. */
 static enum ending ending_of(const struct resource_context *c)
 {
     const struct job *j = &c->job;
@@ -207,11 +210,11 @@ static void report_end(struct resource *r, const struct resource_context *c)
     r->report.was_killed = c->job.killing || c->job.forsaken;
 }
 
-/* ---- While it runs ---- */
+/* ---- While the program runs ---- */
 
-/* raftd takes an empty control group for the end of the program. That is wrong if a process has
- * left the group, as with su or systemd-run --scope. Programs usually move at their start, so the
- * first looks come quickly. */
+/* Returns true if a process of the program has left raftctl's control group, as with su or
+ * systemd-run --scope. raftd must then no longer treat an empty group as the end of the program.
+ * Programs usually move at their start, so the first checks are frequent. */
 static bool has_escaped(struct program *p, struct resource_context *c, mono_ms now)
 {
     if (now < p->look.at) {
@@ -232,8 +235,8 @@ static bool report_once(struct program *p, enum event_type type, bool is_true)
     return true;
 }
 
-/* Says once what a job that has exited is waiting for. `once` hides its other notes, so this one
- * depends only on --quiet. */
+/* Prints once which processes a job that has exited is waiting for. `once` hides its other
+ * messages, so this one depends only on --quiet. */
 static void note_wait(struct program *p, const struct resource_context *c)
 {
     struct ctl ctl = *c->ctl;
@@ -247,7 +250,8 @@ static void note_wait(struct program *p, const struct resource_context *c)
     }
 }
 
-/* Passes a signal on. A stop may take long, so a second Ctrl-C during the stop kills the program. */
+/* Forwards a signal to the program. A stop may take long, so a second Ctrl-C during the stop kills
+ * the program. */
 static void pass_on(struct program *p, struct resource_context *c, int number)
 {
     job_signal(&c->job, number, p->terminal >= 0 && relay_take(number));
@@ -259,8 +263,9 @@ static void pass_on(struct program *p, struct resource_context *c, int number)
     }
 }
 
-/* The guardian reports the process before its exec, so a program that is missing is looked for
- * here. */
+/* Forwards signals, polls the guardian, and reports the program's events. The guardian reports the
+ * process before its exec, so a program that was missing at the launch is reported as still
+ * starting. */
 static void turn(struct resource *r, struct resource_context *c)
 {
     struct program *p = r->self;
@@ -303,7 +308,7 @@ static uint64_t grace_of(const struct resource_context *c)
 
 static void stop(struct resource *r, struct resource_context *c)
 {
-    if (!r->has_report) { /* or it could not be started */
+    if (!r->has_report) { /* a pending report means that the start failed */
         job_stop(&c->job, &c->supervisor->tenure.deadline, grace_of(c), mono_now_ms());
     }
 }
@@ -329,7 +334,8 @@ int program_open(struct program *p, struct resource_context *c, const char **abs
                         ": %s. Mount /proc, and use a kernel with CONFIG_PROC_CHILDREN",
                         err_text(-errno));
     }
-    /* raftctl kills if the guardian fails, and a guardian finds its code in memory */
+    /* Lock the memory, because raftctl has to kill in time if the guardian fails, and so that a
+     * guardian finds its code in memory. */
     (void)pin_memory();
     const int code = relay_open(&c->relay, c->inv->set[OPT_APPLICATION]);
     if (code) {
@@ -339,8 +345,8 @@ int program_open(struct program *p, struct resource_context *c, const char **abs
     return code ? e->code : 0;
 }
 
-/* A program such as a shell gives the terminal to another group, and cannot return it if it is
- * killed. */
+/* Makes raftctl's process group the terminal's foreground group again. A program such as a shell
+ * gives the terminal to another group, and cannot return it if it is killed. */
 static void take_terminal_back(const struct program *p)
 {
     pid_t group = p->was_in_foreground ? tcgetpgrp(p->terminal) : -1;

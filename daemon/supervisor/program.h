@@ -7,28 +7,30 @@
 
 struct program {
     struct resource resource;
-    int terminal; /* the controlling one; -1: none */
+    int terminal; /* the controlling terminal; -1 if none */
     bool was_in_foreground;
     bool is_absent, has_run;
     mono_ms started_at;
-    bool has_noted_wait;  /* for the descendants of a job */
+    bool has_noted_wait;  /* the wait for a job's descendants was printed */
     bool was_interrupted; /* a SIGINT has come during the stop */
-    unsigned reported;    /* a bit for each type of event */
-    struct retry look;    /* at the control groups of its processes */
+    unsigned reported;    /* a bit for each type of event that was reported */
+    struct retry look;    /* when to check the control groups of its processes */
 };
 
-/* Checks that this host can watch a program, and catches the signals that end raftctl. *absent is as
- * in struct supervisor_settings. 0, or the error. */
+/* Initializes the program's resource, checks that this host can watch a program, and catches the
+ * signals that end raftctl. Sets *absent to why the program cannot be run now, or to NULL. Returns
+ * 0, or an error. */
 int program_open(struct program *p, struct resource_context *c, const char **absent,
                  struct ctl_error *e);
 
-/* After a release, if raftctl returns to the line. */
+/* Resets the program's state after a release, when raftctl rejoins the queue. */
 void program_forget(struct program *p, struct resource_context *c);
 
-/* After the last release. Ends the guardians, and raftctl if a signal was meant to. */
+/* Ends the guardians after the last release. If a signal was meant to end raftctl, it then ends
+ * raftctl by that signal. */
 void program_close(const struct program *p, struct resource_context *c);
 
-/* For the program and its checks. 0, or the error. */
+/* Sets the RAFTD_* environment variables for the program and its checks. Returns 0, or an error. */
 int program_set_environment(const struct resource_context *c, struct ctl_error *e);
 
 #endif

@@ -1,4 +1,5 @@
-/* A message is a struct reading, and for each value its option_id, its text and a zero. */
+/* reader.c - a message from the subprocess is a struct reading, followed for each value by its
+ * option_id, its text and a zero byte. */
 #include "supervisor/reader.h"
 
 #include <errno.h>
@@ -30,7 +31,8 @@ uint64_t reader_stamp(const char *path)
     return hash64_mix(stamp, st.st_mode & (S_IWGRP | S_IWOTH));
 }
 
-/* The example for a missing file has several lines. */
+/* Copies the error's message to `why`, without the example for a missing file, which has several
+ * lines. */
 void reader_put_why(const struct ctl_error *e, char *why)
 {
     (void)snprintf(why, READER_WHY_SIZE, "%.*s", (int)(strlen(e->message) - e->example_size),
@@ -58,7 +60,7 @@ static void report(const struct reading *r, const struct invocation *inv)
 
 static void try_file(const struct reader_task *t, struct reading *r)
 {
-    static struct ctl_error e; /* large */
+    static struct ctl_error e; /* too large for the stack */
     const pid_t pid = fork();
     int status = 1;
 

@@ -9,34 +9,36 @@
 
 enum { READER_WHY_SIZE = 600 };
 
-/* Reads and checks the file in a process that then ends, so it may leave anything behind. NULL: the
- * options are not known. Otherwise e->code may still say why they would not work. */
+/* Reads and checks the lock file in a short-lived process, so it need not free anything. Returns
+ * the options, or NULL if they cannot be read. Even with options, e->code may say why they would
+ * not work. */
 typedef const struct invocation *reader_try_fn(void *arg, bool is_asked, struct ctl_error *e);
 
-struct reader_task { /* all borrowed. The texts are not in the command line */
+struct reader_task { /* all borrowed. The strings must not point into the command line */
     const struct spawn *how;
     const char *path;
     reader_try_fn *try_file;
     void *arg;
-    bool tries_always; /* each second, and not only when it is asked */
+    bool tries_always; /* validate the file each second, and not only on request */
 };
 
 struct reading {
     uint64_t stamp;
-    uint64_t number;                    /* of the question; 0: there was none */
-    bool has_options;                   /* without them and without `why`, only the stamp is new */
-    char why[READER_WHY_SIZE];          /* the file cannot be used; "": it can */
+    uint64_t number;                    /* identifies the request; 0 if there was none */
+    bool has_options;                   /* if false and `why` is empty, only the hash is new */
+    char why[READER_WHY_SIZE];          /* why the file cannot be used; "" if it can */
     char warnings[2 * READER_WHY_SIZE]; /* each begins with ". " */
 };
 
-/* A hash of what the file has, or of why it cannot be read. */
+/* Returns a hash of the file's contents, or of the error that prevents reading it. */
 uint64_t reader_stamp(const char *path);
-/* The message as one line. */
+/* Copies the error's message to `why`, without any multi-line example. */
 void reader_put_why(const struct ctl_error *e, char *why);
 
 void reader_run(void *task); /* for subprocess_start() */
 void reader_ask(const struct subprocess *a, uint64_t number);
-/* Returns as subprocess_next(). `inv` gets only the keys, whose texts are in `memory`. */
+/* Receives the next result from the subprocess that reads the lock file, and returns as
+ * subprocess_next() does. `inv` gets only the file's keys, whose strings point into `memory`. */
 int reader_next(const struct subprocess *a, struct reading *out, struct invocation *inv,
                 struct buf *memory);
 

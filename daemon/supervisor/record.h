@@ -10,12 +10,12 @@ enum record_request { RECORD_IDLE, RECORD_BEGINS, RECORD_ENDS };
 struct record {
     struct resource resource;
     struct ctl ctl;    /* with a connection of its own */
-    struct blob *name; /* of the job; borrowed */
+    struct blob *name; /* the name of the job; borrowed */
     struct admin_run run;
     mono_ms fired_at;
     bool has_begun; /* raftd has confirmed that this process runs the job */
 
-    enum record_request request; /* that is repeated until answered */
+    enum record_request request; /* the current request, which is repeated until answered */
     mono_ms give_up_at;
     struct retry retry;
     bool is_stopped;
@@ -24,7 +24,7 @@ struct record {
 void record_init(struct record *r, const struct ctl *ctl, const struct invocation *inv,
                  struct blob *name);
 
-/* A request about this run, which raftd has to answer by `deadline`. */
+/* Returns a request to raftd about this run of the job, which raftd has to answer by `deadline`. */
 struct admin_request record_request(const struct record *r, const char *command, mono_ms deadline);
 
 #endif

@@ -54,7 +54,8 @@ void reload_remember_start(struct reload *r)
     (void)pthread_sigmask(SIG_BLOCK, NULL, &r->mask);
 }
 
-/* Each start kills what an earlier holder has left, and this stands in for those starts. */
+/* Reports this host as unfit because its lock file has an error. It also kills what an earlier
+ * holder has left, as each start of raftctl would. */
 static struct fitness refuse(struct resource *resource, struct resource_context *c)
 {
     const struct reload *r = resource->self;
@@ -78,7 +79,8 @@ void reload_open(struct reload *r, struct service *service, struct invocation *i
     r->refusal = (struct resource){.kind = &never_fit, .self = r};
 }
 
-/* Without the note in the runtime directory, each start fails. */
+/* Returns true if the previous start has just failed with the same error. That is recorded in a
+ * file in the runtime directory. If the file cannot be written, each start fails. */
 bool reload_has_failed_before(struct reload *r, const struct ctl_error *e)
 {
     const uint64_t now = mono_now_ms(), hash = hash64(0, e->message, strlen(e->message));
@@ -120,7 +122,8 @@ static void dismiss(struct reload *r)
     r->answered = -1;
 }
 
-/* Takes over `text`. False: the client has just given up. */
+/* Logs the result of a reload, sends it to the client, and frees `text`. Returns false if the
+ * client has just given up. */
 static bool answer(struct reload *r, enum reload_answer result, struct buf *text)
 {
     ctl_warn("lock", "%s", buf_str(text));
@@ -134,7 +137,8 @@ static bool answer(struct reload *r, enum reload_answer result, struct buf *text
     return is_heard;
 }
 
-/* The client has reported a failure. */
+/* Abandons a reload whose client has given up, because that client has already reported a failure
+ * to its user. */
 static enum reload_order drop(struct reload *r)
 {
     (void)snprintf(r->service->remark, sizeof r->service->remark,
@@ -212,7 +216,7 @@ static enum reload_order leave(struct reload *r, const struct reading *news)
     buf_printf(&text, "this host is outside the queue, so raftctl starts again with all of %s",
                r->path);
     buf_put_str(&text, news->warnings);
-    if (!answer(r, RELOAD_STARTS, &text) && !r->mistake[0]) { /* a mended file needs no reload */
+    if (!answer(r, RELOAD_STARTS, &text) && !r->mistake[0]) { /* a repaired file needs no reload */
         reload_socket_resume(r->service->dir);
         return drop(r);
     }
@@ -269,7 +273,8 @@ static void start_reader(struct reload *r, const struct resource_context *c)
     }
 }
 
-/* One at a time. A client that has left has reported a failure, so its reload is dropped. */
+/* Accepts the next reload client, one at a time, and asks the reader for the file. If a client has
+ * left, it has reported a failure, so its reload is dropped. */
 static void mind_client(struct reload *r)
 {
     if (r->client >= 0 && poll(&(struct pollfd){.fd = r->client}, 1, 0) > 0) {
@@ -300,7 +305,7 @@ mono_ms reload_poll(const struct reload *r, struct pollfd *p)
 
 enum reload_order reload_turn(struct reload *r, const struct resource_context *c)
 {
-    static struct invocation next; /* large */
+    static struct invocation next; /* too large for the stack */
     enum reload_order order = RELOAD_NOTHING;
     struct buf texts = BUF_INIT;
     struct reading news;
@@ -327,7 +332,8 @@ enum reload_order reload_turn(struct reload *r, const struct resource_context *c
 
 /* ---- The end ---- */
 
-/* The subprocesses end when their sockets are closed. A signal that has come meanwhile ends
+/* Executes raftctl again if a reload has asked for that, and otherwise returns `code`. First it
+ * closes the subprocesses' sockets, which ends them. A signal that has come meanwhile ends
  * raftctl. */
 int reload_finish(struct reload *r, int code, struct ctl_error *e)
 {

@@ -1,8 +1,8 @@
-/* reload.h - the file of raftd-lock@NAME after the start: its changes, reloads, and mistakes.
+/* reload.h - the lock file of raftd-lock@NAME after the start: its changes, reloads, and errors.
  *
- * A reload applies all changes or none. The column `key` of ctl_options says which ones a
- * contestant can take. A host outside the line has no place to lose, so it takes all: raftctl
- * executes itself again. docs/design/supervisor.md has the reasons. Threads: one. */
+ * A reload applies all changes or none. The column `key` of ctl_options says which changes a
+ * candidate can apply. A host outside the queue has no place to lose, so it applies all of them:
+ * raftctl executes itself again. docs/design/supervisor.md has the reasons. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_RELOAD_H
 #define RAFTD_SUPERVISOR_RELOAD_H
 
@@ -15,28 +15,29 @@ enum { RELOAD_FDS = 2 };
 
 struct reload_owner {
     reader_try_fn *try_file;
-    void (*tune)(void *arg); /* the invocation has new values */
+    void (*tune)(void *arg); /* called when the invocation has new values */
     void *arg;
 };
 
-struct reload {              /* begins as zeros */
-    struct service *service; /* NULL: it is not open */
-    struct invocation *inv;  /* that runs */
+struct reload {              /* starts as all zeros */
+    struct service *service; /* NULL before reload_open() */
+    struct invocation *inv;  /* the options in use */
     struct reload_owner owner;
     const char *path;
-    char **environment; /* these two are from the start */
+    char **environment; /* this and `mask` are as at the start of raftctl */
     sigset_t mask;
 
-    int listener, client; /* -1: none */
-    uint64_t number;      /* of that client's question */
-    int answered;         /* the previous client, until raftd has stored the changes; -1: none */
+    int listener, client; /* -1 if none */
+    uint64_t number;      /* identifies the client's request */
+    int answered;         /* the previous client, until raftd has stored the changes; -1 if none */
     struct subprocess reader;
-    mono_ms reader_at;             /* a new one may start then */
-    uint64_t applied, seen;        /* stamps of the file */
-    struct buf texts, older_texts; /* of `inv`, after a reload */
+    mono_ms reader_at;             /* the earliest start of a new reader */
+    uint64_t applied, seen;        /* hashes of the file */
+    struct buf texts, older_texts; /* the strings of `inv` after a reload */
 
-    char mistake[READER_WHY_SIZE]; /* that has prevented the start; "": none has */
-    struct resource refusal;       /* is unfit, with that reason */
+    /* the error in the file that has prevented the start; "" if none */
+    char mistake[READER_WHY_SIZE];
+    struct resource refusal; /* a resource that is always unfit, with that error as its reason */
     bool starts_again;
 };
 
@@ -46,22 +47,26 @@ enum reload_order {
     RELOAD_LEAVE, /* the loop has to end. Only in PHASE_OUTSIDE */
 };
 
-void reload_remember_start(struct reload *r); /* before the environment changes */
-/* Before the file is read. */
+void reload_remember_start(struct reload *r); /* call before changing the environment */
+/* Initializes the handling of reloads. Call it before the lock file is read, so that no change of
+ * the file is missed. */
 void reload_open(struct reload *r, struct service *service, struct invocation *inv,
                  const struct reload_owner *owner);
-/* The start has failed with `e`. False: raftctl has to exit, so that `systemctl start` fails. True:
- * systemd has repeated that start, and raftctl has to run with only `refusal`. */
+/* Records that the start has failed with `e`. Returns false for a first failure: raftctl has to
+ * exit, so that `systemctl start` fails. Returns true if systemd has just repeated that start:
+ * raftctl then has to run with `refusal` as its only resource. */
 bool reload_has_failed_before(struct reload *r, const struct ctl_error *e);
 void reload_listen(struct reload *r);
 
 mono_ms reload_poll(const struct reload *r,
-                    struct pollfd *p); /* fills in RELOAD_FDS; when is due */
+                    struct pollfd *p); /* fills RELOAD_FDS entries; returns the next due time */
 enum reload_order reload_turn(struct reload *r, const struct resource_context *c);
-/* With the result of the loop, which it returns, unless raftctl starts again. */
+/* Executes raftctl again if a reload has asked for that. Otherwise returns `code`, the result of
+ * the loop. */
 int reload_finish(struct reload *r, int code, struct ctl_error *e);
 
-/* The number of keys of this kind that differ. `names` may be NULL. */
+/* Returns the number of keys of this kind that differ between `a` and `b`, and appends their names
+ * to `names` unless it is NULL. */
 uint32_t reload_list_changes(const struct invocation *a, const struct invocation *b,
                              enum option_key kind, struct buf *names);
 

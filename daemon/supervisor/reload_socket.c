@@ -28,7 +28,8 @@ enum {
 #define RELOAD_SOCKET "reload"
 #define SUSPENDED "reload.suspended"
 
-/* The name of a lock may be too long for an address, so that has a descriptor of the directory. */
+/* Listens on or connects to the reload socket in `dir`. Returns the descriptor, or -errno. The path
+ * goes through /proc/self/fd, because a lock's name may be too long for a socket address. */
 static int open_socket(const char *dir, bool listens)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -97,7 +98,8 @@ static int fail_to_connect(const char *name, int code, struct ctl_error *e)
                     name, err_text(code), shell_word(name).text);
 }
 
-/* After the shutdown, an answer has either arrived or can no longer be sent. */
+/* Waits for the answer to a reload, and returns 0 or an error. The socket is shut down before the
+ * read, so that an answer has either arrived or can no longer be sent. */
 static int await_answer(int fd, uint64_t timeout_ms, char *answer, struct ctl_error *e)
 {
     const bool is_late =
@@ -147,7 +149,9 @@ static int ask(const char *dir, const char *name, uint64_t timeout_ms, char *ans
     return code;
 }
 
-/* The running raftctl has written its answer to the journal, so ExecReload= does not repeat it. */
+/* Runs `lock --reload`: asks the running raftctl to reload its file, and prints the answer. Under
+ * ExecReload= it prints nothing, because the running raftctl has written the answer to the
+ * journal. */
 int reload_ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const bool is_of_unit = getenv("RUNTIME_DIRECTORY"); /* NOLINT(concurrency-mt-unsafe) */
@@ -157,7 +161,7 @@ int reload_ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 
     (void)snprintf(dir.text, sizeof dir.text, GATE_RUNTIME "%s", inv->args[0]);
     int code = ask(dir.text, inv->args[0], timeout_ms, answer, e);
-    if (code == -RD_ENOT_READY) { /* it may have noticed by itself that its file is mended */
+    if (code == -RD_ENOT_READY) { /* raftctl may be restarting because its file was repaired */
         (void)await_start(dir.text, timeout_ms, e);
         code = ask(dir.text, inv->args[0], timeout_ms, answer, e);
     }

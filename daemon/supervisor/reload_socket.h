@@ -13,13 +13,14 @@ enum reload_answer {
     RELOAD_STARTS = 'S', /* raftctl starts again, and the client waits for that */
 };
 
-int reload_socket_listen(const char *dir); /* the socket, or -errno */
-/* Clients wait until it listens again, is resumed, or is removed. */
+int reload_socket_listen(const char *dir); /* returns the socket, or -errno */
+/* These hide, restore and remove the reload socket. While it is hidden, clients wait until it is
+ * restored, created again or removed. */
 void reload_socket_suspend(const char *dir);
 void reload_socket_resume(const char *dir);
 void reload_socket_remove(const char *dir);
-/* After RELOAD_DONE, the client waits up to 2 s until `client` is closed. False: it has given up,
- * and will not see the answer. */
+/* Sends the result of a reload to the client. Returns false if the client has given up and will not
+ * see it. After RELOAD_DONE, the client waits up to 2 s until `client` is closed. */
 bool reload_socket_answer(int client, enum reload_answer answer, const char *text);
 
 run_fn reload_ask;

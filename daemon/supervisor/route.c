@@ -31,7 +31,7 @@ static void take(struct route *r, const struct resource_context *c,
         (void)snprintf(why, ROUTE_WHY_SIZE, "--attach %s: %s",
                        is_move ? "cannot move the address" : "gets no answer", report->why);
     }
-    /* A standby without the address leaves the line, and the supervisor says why. */
+    /* A standby without the address leaves the queue, and the supervisor prints why. */
     if (why[0] && !had_failed && (a->holds || a->is_here)) {
         ctl_warn("lock", "%s%s", why, a->is_here ? ". The address was last routed here" : "");
     } else if (!why[0] && had_failed && !is_move) {
@@ -39,7 +39,8 @@ static void take(struct route *r, const struct resource_context *c,
     }
 }
 
-/* As subprocess_next(), for the end of a call. */
+/* Receives the runner's next report of a finished call, and returns as subprocess_next() does. On
+ * the way it records the process group of a call that has started. */
 static int next_report(struct route *r, struct attach_runner_report *report)
 {
     int code;
@@ -51,7 +52,8 @@ static int next_report(struct route *r, struct attach_runner_report *report)
     return code;
 }
 
-/* The children of a script must not outlive their subprocess (A6). */
+/* Kills the runner and the process group of its current call, because the children of a script must
+ * not outlive the runner (A6). */
 static void end_runner(struct route *r)
 {
     if (r->group) {
@@ -143,7 +145,7 @@ static enum attach_verdict advance(struct route *r, const struct resource_contex
     return attach_judge(&r->attach, mono_now_ms());
 }
 
-/* ---- Of a standby ---- */
+/* ---- On a standby ---- */
 
 static struct fitness judge(struct resource *resource, struct resource_context *c)
 {
@@ -154,7 +156,7 @@ static struct fitness judge(struct resource *resource, struct resource_context *
     return resource_fitness(verdict == ATTACH_FIT, r->unheard, "--attach gets no answer");
 }
 
-/* ---- Of a holder ---- */
+/* ---- On a holder ---- */
 
 static const char *why_away(const struct route *r)
 {
@@ -188,7 +190,9 @@ static void tell(struct route *r, const struct resource_context *c, bool is_away
     }
 }
 
-/* The supervisor keeps only one reason, which a pause or the units may have cleared. */
+/* Advances a holder's calls of --attach, and reports whether the address has arrived or timed out.
+ * The report is repeated if a pause or the units have cleared the reason, because the supervisor
+ * keeps only one. */
 static void follow(struct route *r, const struct resource_context *c, bool is_first)
 {
     const enum attach_verdict verdict = advance(r, c);
@@ -236,7 +240,8 @@ static void renew(struct resource *resource, struct resource_context *c)
     }
 }
 
-/* A6. The calls end when the stop begins, and not only after the program's grace. */
+/* Ends a holder's calls of --attach. This happens when the stop begins, and not only after the
+ * program's grace period (A6). */
 static void dismiss(struct route *r)
 {
     if (r->attach.holds) {

@@ -14,15 +14,16 @@ struct route {
     struct attach attach;
     struct route_memo memo;
     struct subprocess runner;
-    pid_t group;                                           /* of the call that it runs; 0: none */
-    struct attach_runner_order order;                      /* the last one */
-    mono_ms overdue_at;                                    /* the runner has to report by then */
-    char unheard[ROUTE_WHY_SIZE], unmoved[ROUTE_WHY_SIZE]; /* why the last such call has failed */
-    char ailment[ROUTE_WHY_SIZE];                          /* as it was reported; "": none */
-    mono_ms missed_at; /* a note says that the address is away since then; 0: none does */
+    pid_t group;                      /* the process group of the running call; 0 if none */
+    struct attach_runner_order order; /* the last command to the runner */
+    mono_ms overdue_at;               /* the runner has to report by then */
+    /* why the last `where` and the last `move` failed */
+    char unheard[ROUTE_WHY_SIZE], unmoved[ROUTE_WHY_SIZE];
+    char ailment[ROUTE_WHY_SIZE]; /* the reported reason for not being ready; "" if none */
+    mono_ms missed_at;            /* when it was printed that the address is elsewhere; or 0 */
 };
 
-/* Refuses options that do not fit --attach, or that need it. 0, or an error. */
+/* Rejects options that conflict with --attach, or that need it. Returns 0, or an error. */
 int route_check_options(const struct invocation *inv, struct ctl_error *e);
 void route_open(struct route *r, const struct invocation *inv); /* only with --attach */
 

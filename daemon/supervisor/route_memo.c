@@ -17,7 +17,8 @@
 #define PARENT "/raftd-lock/"
 #define NAME "attached"
 
-/* An answer says nothing about another address, or about a host with a copy of this disk. */
+/* Returns a hash of the host name, the script and the addresses. It is stored with the answer,
+ * which does not apply to another address, or to a host with a clone of this disk. */
 static uint64_t subject_of(const struct invocation *inv)
 {
     char host[HOST_NAME_MAX + 1] = "";
@@ -31,7 +32,8 @@ static uint64_t subject_of(const struct invocation *inv)
     return sum;
 }
 
-/* Another unit's directory belongs to its program. */
+/* Reads the stored answer of --attach. Only the state directory of raftd-lock@NAME is used, because
+ * another unit's directory belongs to its program. */
 void route_memo_open(struct route_memo *m, const struct invocation *inv)
 {
     const char *dir = getenv("STATE_DIRECTORY"); /* NOLINT(concurrency-mt-unsafe): one thread */
@@ -47,7 +49,8 @@ void route_memo_open(struct route_memo *m, const struct invocation *inv)
     buf_done(&stored);
 }
 
-/* A removal also works on a full disk. */
+/* Writes the cache file if `is_here`, and otherwise removes it, which also works on a full disk.
+ * Returns 0, or an error. */
 static int store(const struct route_memo *m, bool is_here)
 {
     struct buf text = BUF_INIT;
@@ -63,7 +66,8 @@ static int store(const struct route_memo *m, bool is_here)
     return code;
 }
 
-/* It begins with the present answer, which also removes a file about another subject. */
+/* The main function of the subprocess: stores each new answer. It begins with the current answer,
+ * which also removes a file about another host, script or address. */
 static void run(void *memo)
 {
     const struct route_memo *m = memo;

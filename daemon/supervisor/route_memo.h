@@ -9,16 +9,16 @@
 #include "supervisor/process/subprocess.h"
 
 struct route_memo {
-    const char *dir; /* NULL: nothing is stored */
-    char text[32];   /* of the file. It names the host, the script and the addresses by a hash */
-    bool is_here;    /* as it was read, or as the subprocess was told */
+    const char *dir; /* NULL if nothing is stored */
+    char text[32];   /* the file's contents, with a hash of the host, script and addresses */
+    bool is_here;    /* as read from the file, or as last sent to the subprocess */
     struct subprocess writer;
     const struct spawn *how;
 };
 
 void route_memo_open(struct route_memo *m, const struct invocation *inv);
-/* The first call has to come before the program starts, or the subprocess would count as part of
- * that. */
+/* Stores `is_here` in the cache file through a subprocess, if it has changed. The first call has to
+ * come before the program starts, or the subprocess would count as part of the program. */
 void route_memo_follow(struct route_memo *m, const struct spawn *how, bool is_here);
 
 #endif

@@ -13,7 +13,7 @@
 enum {
     STOP_MS = 30000,
     WORDS_MAX = 2 * OPTION_VALUES_MAX + 16
-}; /* the time is added to the grace */
+}; /* STOP_MS is added to the grace period */
 
 void service_open(struct service *s, const struct invocation *inv,
                   const struct addresses *addresses)
@@ -57,8 +57,9 @@ static void put_resources(const struct service *s, const struct invocation *inv,
     }
 }
 
-/* An older record would release the lock too early. Without one, the services are still killed, and
- * the lease expires. */
+/* Writes the clean-up record, or removes it if this host is not in the queue. A failed write
+ * removes it, too, because an outdated record would release the lock too early. Without a record,
+ * the services are still killed, and the lease expires. */
 static void write_record(const struct service *s, const struct resource_context *c)
 {
     const struct supervisor *v = c->supervisor;
@@ -89,7 +90,7 @@ bool service_read_record(const struct service *s, struct invocation *inv)
          .options = {OPT_LEASE, OPT_FENCE, OPT_TTL, OPT_FLOATING, OPT_UNIT, OPT_FORCE_UNMOUNT,
                      OPT_NOTIFY, OPT_NOTIFY_TIMEOUT}},
         {0}};
-    static struct buf text; /* these two outlast the call */
+    static struct buf text; /* `inv` points into these two after the call */
     static char *words[WORDS_MAX + 1];
     static struct ctl_error ignored;
     struct invocation record;

@@ -11,22 +11,25 @@
 
 struct service {
     struct systemd systemd;
-    const char *dir; /* the runtime directory (units/gate.h); NULL: this is not the template */
+    const char *dir; /* the runtime directory (units/gate.h); NULL outside raftd-lock@NAME */
     const struct addresses *addresses;
-    uint64_t entered; /* what the record has; 0: there is none */
+    uint64_t entered; /* the queue entry's revision in the record; 0 if there is no record */
     bool has_resources;
     enum phase phase;
-    bool is_outdated; /* the record, after a reload */
-    char remark[700]; /* about the file, for the status; "": none */
+    bool is_outdated; /* the record has to be rewritten after a reload */
+    char remark[700]; /* a remark on the lock file for the status; "" if none */
 };
 
-/* Without a command, raftctl speaks to systemd itself. */
+/* Detects whether raftctl runs as raftd-lock@NAME, and then kills what an earlier holder has left.
+ * If there is no command, raftctl also takes over the notifications to systemd. */
 void service_open(struct service *s, const struct invocation *inv,
                   const struct addresses *addresses);
 void service_follow(struct service *s,
-                    const struct resource_context *c); /* after each step, before its effects */
+                    /* call after each step, before its effects */
+                    const struct resource_context *c);
 
-/* Replaces the invocation by that of the record, which has --lease and --fence. False: there is none. */
+/* Replaces `inv` by the command line in the clean-up record, which has --lease and --fence. Returns
+ * false if there is no valid record. */
 bool service_read_record(const struct service *s, struct invocation *inv);
 
 #endif

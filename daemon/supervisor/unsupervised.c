@@ -1,5 +1,6 @@
-/* The scan follows the command line through wrappers such as env, sudo and sh -c, and opens no
- * script. A wrong refusal would stop a working service, so whatever is unknown is accepted. */
+/* unsupervised.c - the scan follows the command line through wrappers such as env, sudo and sh -c,
+ * and opens no script. A wrong refusal would stop a working service, so whatever is unknown is
+ * accepted. */
 #include "supervisor/unsupervised.h"
 
 #include <linux/capability.h>
@@ -27,25 +28,25 @@ static const char long_options[] =
     "--namespace --profile --project-directory --project-name --regid --reuid --signal --timeout "
     "--unit --unset --user";
 
-enum { DEPTH_MAX = 16 }; /* of wrappers and shells inside each other */
+enum { DEPTH_MAX = 16 }; /* maximum nesting of wrappers and shells */
 
 struct scan {
     bool is_service;  /* the command is meant to keep running */
     bool may_kill;    /* raftctl may signal the processes of other users */
-    bool has_systemd; /* which moves a login session to a control group of its own */
+    bool has_systemd; /* systemd moves a login session to a control group of its own */
     uint32_t depth;
     struct buf stopped; /* the names of the services that the shell line has stopped so far */
-    struct buf refusal; /* the first one */
+    struct buf refusal; /* the first reason to refuse the command */
 };
 
 struct words { /* one command */
     char *const *argv;
-    bool is_main; /* it is the program itself, and no preparation or cleanup in a shell line */
+    bool is_main; /* the program itself, and not a preparation or cleanup in a shell line */
 };
 
 /* ---- Words ---- */
 
-/* The lists in this file have blanks between their words. */
+/* Returns true if `word` is in the space-separated `list`. `word` may be NULL. */
 static bool is_in(const char *list, const char *word)
 {
     const size_t size = word ? strlen(word) : 0;
@@ -65,7 +66,8 @@ static const char *name_of(const char *path)
     return slash ? slash + 1 : path;
 }
 
-/* Returns the first operand. `letters` are the short options that take a value. */
+/* Skips a command's options, and returns its first operand. `letters` are the short options that
+ * take a value. */
 static char *const *skip_options(char *const *word, const char *letters)
 {
     while (*word && **word == '-') {
@@ -126,7 +128,8 @@ static const struct client {
     {"reboot poweroff shutdown", "", "", "", "", false},
 };
 
-/* A job that stops a service and starts it again only restarts it. */
+/* Returns true if a job starts a service that it has stopped earlier, which is only a restart.
+ * Records each service that is stopped. */
 static bool is_restart(struct scan *s, const char *verb, const char *service)
 {
     if (service && is_in("stop", verb)) {
@@ -135,7 +138,8 @@ static bool is_restart(struct scan *s, const char *verb, const char *service)
     return !s->is_service && is_in("start", verb) && is_in(buf_str(&s->stopped), service);
 }
 
-/* Returns true if the command is a request that ends at once. */
+/* Checks a client of a daemon, such as systemctl or docker, and refuses it if it starts work
+ * outside raftctl. Returns true if the command is a request that ends at once. */
 static bool scan_client(struct scan *s, struct words c, const struct client *client)
 {
     char *const *word = c.argv + 1;
@@ -170,7 +174,8 @@ static bool scan_client(struct scan *s, struct words c, const struct client *cli
     return !runs;
 }
 
-/* A tunnel ends with the ssh process, so only a remote command is refused. */
+/* Refuses a service that runs a remote command through ssh. A tunnel is accepted, because it ends
+ * with the ssh process. */
 static void scan_ssh(struct scan *s, struct words c)
 {
     static const char letters[] = "BDEFIJLOQRSWbceilmopw";
@@ -214,7 +219,8 @@ static bool read_arguments(struct script_step *step, char *argv[SCRIPT_WORDS_MAX
     return !has_document;
 }
 
-/* Returns false for the commands that usually surround the program of a shell line. */
+/* Returns true if a command of a shell line does real work, and false for helpers such as cd, echo
+ * or sleep. */
 static bool does_work(char *const *argv)
 {
     return argv[0] && !(is_in("exec", argv[0]) && !argv[1]) &&
@@ -223,7 +229,8 @@ static bool does_work(char *const *argv)
                   name_of(argv[0]));
 }
 
-/* The main command of a line is the only one that does any work, or the one after `exec`. */
+/* Scans each command of a shell line, and returns true if all are requests that end at once. The
+ * line's main command is the only one that does any work, or the one after `exec`. */
 static bool scan_line(struct scan *s, const char *line, bool is_main)
 {
     struct script_step step;
@@ -258,7 +265,7 @@ static bool scan_shell(struct scan *s, struct words c)
 
 static const struct wrapper {
     const char *names, *letters; /* as for skip_options() */
-    uint32_t operands;           /* before the command */
+    uint32_t operands;           /* the number of operands before the command */
     bool changes_user;           /* also for an unprivileged caller */
 } wrappers[] = {
     {"command dumb-init exec nohup prlimit setpriv setsid systemd-inhibit time tini unshare", "", 0,
@@ -276,8 +283,9 @@ static const struct wrapper {
     {"sudo doas pkexec run0", "CDRTUghprtu", 0, true},
 };
 
-/* systemd moves a scope and a login session out of raftctl's control group, where they would
- * survive a kill of raftctl's unit. `runuser -u` and sudo open no such session. */
+/* Returns true if the wrapper opens a scope or a login session. systemd moves those out of
+ * raftctl's control group, so they would survive a kill of raftctl's unit. `runuser -u` and sudo
+ * open no such session. */
 static bool leaves_group(char *const *argv, char *const *command)
 {
     const char *name = name_of(*argv);
@@ -365,7 +373,7 @@ static bool scan_command(struct scan *s, struct words c)
 }
 /* NOLINTEND(misc-no-recursion) */
 
-/* ---- The facts ---- */
+/* ---- The entry point ---- */
 
 static bool may_kill_others(void)
 {

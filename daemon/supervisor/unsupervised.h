@@ -5,8 +5,9 @@
 
 #include "client/options.h"
 
-/* Checks the program and the checks of `exec` or `lock` before it starts. A job may do more than a service.
- * Returns 0, or an error. */
+/* Rejects a program of `exec` or `lock` whose work raftctl could not stop, and a check that would
+ * not notice a failure. The rules are stricter for a service than for a job. Returns 0, or an
+ * error. */
 int unsupervised_check(const struct invocation *inv, bool is_service, struct ctl_error *e);
 
 #endif

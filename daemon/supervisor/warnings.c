@@ -21,7 +21,8 @@
 
 enum { ASK_MS = 1500, START_MS = 5000 };
 
-/* Only their number is compared, because the file may name a unit by an alias. */
+/* Adds a warning if this host has more gates of the lock than the file has units. Only the numbers
+ * are compared, because the file may name a unit by an alias. */
 static void warn_of_old_gates(struct invocation *inv)
 {
     struct buf warning = BUF_INIT;
@@ -39,7 +40,8 @@ static void warn_of_old_gates(struct invocation *inv)
     buf_done(&warning);
 }
 
-/* Only scripts go through a shell, so the file's other values are taken as they are. */
+/* Appends a warning if the option's value is suspicious. A script is checked as shell code, and any
+ * other value of the file for a placeholder, because no shell expands it. */
 static void doubt_option(const struct invocation *inv, enum option_id id, bool is_for_systemd,
                          struct buf *warning)
 {
@@ -102,7 +104,7 @@ static void warn_of_preferred(struct invocation *inv, const json_t *members)
 
 bool warnings_ask_raftd(const struct ctl *ctl, struct invocation *inv)
 {
-    static struct ctl_error ignored; /* large */
+    static struct ctl_error ignored; /* too large for the stack */
     struct ctl own = *ctl;
 
     if (!inv->set[OPT_PREFER]) {

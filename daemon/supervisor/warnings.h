@@ -6,14 +6,15 @@
 #include "client/ctl.h"
 #include "client/options.h"
 
-/* These add to inv->warnings, with lock_file_warn(). */
+/* Adds the warnings that can be found without raftd to inv->warnings, with lock_file_warn(). */
 void warnings_find(struct invocation *inv, bool is_for_systemd);
-/* Asks raftd for the members, for at most two seconds. False: raftd has not answered. */
+/* Asks raftd for the members, for at most two seconds, and adds a warning if --prefer does not name
+ * exactly one of them. Returns false if raftd has not answered. */
 bool warnings_ask_raftd(const struct ctl *ctl, struct invocation *inv);
 
 void warnings_print(const struct invocation *inv);
-/* Finds and prints them in a subprocess with a time limit, because a script may name a path that
- * hangs. */
+/* Finds and prints the warnings. If there are scripts, this runs in a subprocess with a time limit,
+ * because a script may name a path that hangs. */
 void warnings_print_at_start(const struct invocation *inv);
 
 #endif
