@@ -5,15 +5,15 @@
 enum {
     DAY_S = 24 * 60 * 60,
     RENEW_S = 14 * DAY_S,
-    AUTHORITY_S = 30 * DAY_S, /* its change takes several steps on each member */
+    AUTHORITY_S = 30 * DAY_S, /* changing the CA takes several steps on each member */
     /* Agents usually renew a certificate when a half or a third of its lifetime is left, so the
-     * thresholds are at most these parts of the lifetime. raftd.rules.yml repeats the first. */
+     * thresholds are at most these fractions of the lifetime. raftd.rules.yml repeats the first. */
     WARNING_PART = 4,
     CRITICAL_PART = 12,
 };
 
-/* Returns true if a certificate has expired, or if the time that it has left is below both
- * `limit_s` and that part of its lifetime. */
+/* Returns true if a certificate has expired, or if its remaining time is below both `limit_s` and
+ * its lifetime divided by `part`. */
 static bool ends_within(struct certificate_dates dates, int64_t now, int64_t limit_s, int64_t part)
 {
     const int64_t left = dates.until - now;
@@ -26,8 +26,9 @@ bool certificate_is_due(struct certificate_dates dates, int64_t now)
     return ends_within(dates, now, RENEW_S, WARNING_PART);
 }
 
-/* A renewal is not advised if a reload is enough, or if the authority has to be changed first.
- * The time for a successor does not scale, so that a certificate for one day is loaded as soon as
+/* Determines which expiry warnings apply to the loaded certificates. A renewal is not advised if a
+ * reload is enough, or if the CA has to be changed first. The threshold for loading a new
+ * certificate does not scale with the lifetime, so that a one-day certificate is loaded as soon as
  * its agent has written it. */
 struct certificate_verdict certificate_judge(const struct certificate_facts *f)
 {
@@ -44,8 +45,10 @@ struct certificate_verdict certificate_judge(const struct certificate_facts *f)
     };
 }
 
-/* The other members may not trust another authority yet. A certificate with fewer host names fails
- * some clients, but one that has expired fails all of them. */
+/* Returns why raftd must not load a new certificate by itself, or NULL. Another CA is refused,
+ * because the other members may not trust it yet. Fewer host names are accepted only after the old
+ * certificate has expired, because they fail some clients, while an expired certificate fails
+ * all. */
 const char *certificate_obstacle(const struct certificate_facts *f,
                                  const struct certificate_successor *next)
 {

@@ -10,32 +10,35 @@ struct certificate_dates {
     int64_t from, until;
 };
 
-/* Returns true if the certificate is so close to its end that it should have been renewed. */
+/* Returns true if the certificate is so close to its expiry that it should have been renewed. */
 bool certificate_is_due(struct certificate_dates dates, int64_t now);
 
-struct certificate_facts { /* of what is loaded */
+struct certificate_facts { /* about the certificates that are loaded */
     int64_t now;
     struct certificate_dates own;
-    struct certificate_dates first_authority, last_authority; /* in tls.ca, by their expiry */
-    int64_t reloaded_until; /* of the certificate that a reload would load; 0: none */
+    /* the CAs in tls.ca that expire first and last */
+    struct certificate_dates first_authority, last_authority;
+    int64_t reloaded_until; /* expiry of the certificate that a reload would load; 0 if none */
 };
 
 struct certificate_verdict {
-    bool expires;     /* soon, and a renewal is the next step */
-    bool is_last_day; /* of the certificate or of all authorities, or later */
+    bool expires;     /* it expires soon, and a renewal is the next step */
+    bool is_last_day; /* the certificate, or every CA, is in its last day or has expired */
     bool authority_expires;
-    bool wants_successor; /* raftd looks for a certificate to load by itself */
+    bool wants_successor; /* raftd should search for a new certificate to load by itself */
 };
 
 struct certificate_verdict certificate_judge(const struct certificate_facts *f);
 
-struct certificate_successor { /* it is valid now by the loaded authorities, and has its key */
+/* a new certificate that has its key and is valid under the loaded CAs */
+struct certificate_successor {
     int64_t until;
     bool has_same_signer;
-    bool lacks_hosts; /* that the loaded one has, and that clients of HTTPS may use */
+    bool lacks_hosts; /* it lacks host names of the loaded one, which HTTPS clients may use */
 };
 
-/* Why raftd does not load it by itself, as a phrase after "the new certificate". NULL: it does. */
+/* Returns why raftd does not load the certificate `next` by itself, as a phrase that follows "the
+ * new certificate". Returns NULL if raftd may load it. */
 const char *certificate_obstacle(const struct certificate_facts *f,
                                  const struct certificate_successor *next);
 

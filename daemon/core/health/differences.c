@@ -7,7 +7,7 @@
 #include "base/human.h"
 #include "base/units.h"
 
-enum { NAMED_MAX = 3 }; /* members for each value; the others are counted */
+enum { NAMED_MAX = 3 }; /* members named for each value; the rest are counted */
 
 static void file_text(uint64_t hash, char *text, size_t size)
 {
@@ -61,7 +61,8 @@ static void put_member(const struct health_settings *m, struct buf *out)
     buf_put_str(out, human_member(m->id, m->name, m->has_namesake).text);
 }
 
-/* Appends "1G on web1, web2 and web3", for the value of the first member. */
+/* Appends the first member's value of the setting, and all members that share it: "1G on web1, web2
+ * and web3". */
 static void put_group(const struct health_settings *members, uint32_t count,
                       enum health_setting setting, struct buf *out)
 {
@@ -84,7 +85,8 @@ static void put_group(const struct health_settings *members, uint32_t count,
     }
 }
 
-/* Is this member the first one that tells its value? */
+/* Returns true if the member at index `number` has reported a value for the setting that no earlier
+ * member has. */
 static bool begins_group(const struct health_settings *members, uint32_t number,
                          enum health_setting setting)
 {

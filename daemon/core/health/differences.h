@@ -1,4 +1,4 @@
-/* differences.h - the settings that have to be the same on all members, and are not.
+/* differences.h - describes settings that have to be the same on all members, but differ.
  *
  * Pure. Threads: any. Ownership: the members are borrowed for the call, text is appended. */
 #ifndef RAFTD_CORE_HEALTH_DIFFERENCES_H
@@ -14,19 +14,20 @@ enum health_setting {
     HEALTH_STATE_MAX,        /* bytes */
     HEALTH_USERS,            /* a hash of the file of users */
     HEALTH_APPLICATIONS,     /* application_list_hash() */
-    HEALTH_LOCKS,            /* the same */
-    HEALTH_REPLACE_AFTER,    /* ms; 1: not set */
+    HEALTH_LOCKS,            /* application_list_hash() */
+    HEALTH_REPLACE_AFTER,    /* ms; 1 if not set */
     HEALTH_SETTINGS,
 };
 
-struct health_settings { /* of one member */
+struct health_settings { /* the settings of one member */
     uint64_t id;
-    const char *name;                 /* "" or NULL: none */
-    uint64_t values[HEALTH_SETTINGS]; /* 0: not told, which is no difference */
-    bool has_namesake;                /* another member has its name */
+    const char *name;                 /* "" or NULL if it has none */
+    uint64_t values[HEALTH_SETTINGS]; /* 0 if not reported, which counts as no difference */
+    bool has_namesake;                /* another member has the same name */
 };
 
-/* Appends a sentence with each value and its members, or nothing if all members agree. */
+/* Appends a sentence that lists each value of `setting` with the members that have it. Appends
+ * nothing if all members agree. */
 void health_put_difference(const struct health_settings *members, uint32_t count,
                            enum health_setting setting, struct buf *out);
 

@@ -44,7 +44,8 @@ static const struct outside {
     {"removed", "this node is no longer a member", true},
 };
 
-/* Returns NULL if the node is a member. */
+/* Returns the description of a node state that is outside any cluster, or NULL if a node in `state`
+ * is a member. */
 static const struct outside *outside_of(const char *state)
 {
     for (size_t i = 0; i < sizeof outside / sizeof outside[0]; i++) {
@@ -91,8 +92,9 @@ static bool has_quorum(const struct health_facts *f)
     return !is_counted(f) || f->reachable >= f->need + f->unable;
 }
 
-/* Returns why this node cannot use the cluster; PROBLEM_CODE_COUNT: it can. The voters may have a
- * quorum that a learner does not see. */
+/* Returns the problem that keeps this node from using the cluster, or PROBLEM_CODE_COUNT if there
+ * is none. A learner that sees no quorum counts as cut off, because the voters may still have
+ * one. */
 static enum problem_code headline_of(const struct health_facts *f)
 {
     const bool is_learner = strcmp(text_of(f->state), "learner") == 0;
@@ -105,7 +107,7 @@ static enum problem_code headline_of(const struct health_facts *f)
                                                              : PROBLEM_NO_LEADER;
 }
 
-/* Appends ": 1 of 3 voters reachable, 2 needed". */
+/* Appends the counts of voters, such as ": 1 of 3 voters reachable, 2 needed". */
 static void put_reachable(const struct health_facts *f, struct buf *out)
 {
     if (!is_counted(f) || f->is_cut_off) {
@@ -132,7 +134,8 @@ static void put_outside(const struct health_facts *f, struct buf *out)
     buf_put_str(out, has_reason ? f->reason : row->why);
 }
 
-/* Returns the size of what it has appended. */
+/* Appends "; " and `text`, unless the text is NULL or empty. Returns the number of bytes
+ * appended. */
 static size_t put_part(const char *text, struct buf *out)
 {
     const size_t begin = out->size;
@@ -148,8 +151,9 @@ static size_t put_part(const char *text, struct buf *out)
 #define REFUSAL_ADVICE                                                                             \
     "raftd runs on NAME, but the connection is refused. Remove the cause that the refusal names."
 
-/* Has this problem, or one that it replaces, passed its delay? Those delays differ, and a cluster
- * that regains its quorum is no better until it has a leader. */
+/* Returns true if this problem, or an earlier one that it replaces, has lasted beyond its delay,
+ * and records that under `key`. The delays of these problems differ, and a cluster that regains its
+ * quorum is no better until it has a leader. */
 static bool stays_critical(struct onsets *onsets, uint64_t key, const struct problem_draft *draft)
 {
     uint64_t age_ms;
@@ -161,8 +165,8 @@ static bool stays_critical(struct onsets *onsets, uint64_t key, const struct pro
     return true;
 }
 
-/* Adds the problem that keeps this node from using the cluster. All of these problems have one
- * onset, so a node that changes between them does not begin its delay again. */
+/* Adds the problem that keeps this node from using the cluster. All such problems share one start
+ * time, so that a change from one to another does not restart the delay. */
 static void find_headline(const struct health_facts *f, enum problem_code code,
                           struct problem_list *list)
 {
@@ -221,7 +225,8 @@ static struct problem_draft draft_on(enum problem_code code, const struct health
                                   .has_namesake = m->has_namesake};
 }
 
-/* Adds a problem whose text is the member's name and these two parts. */
+/* Adds a problem about a member. Its text is the member's name, followed by `first` and
+ * `second`. */
 static void add_on(struct problem_list *list, enum problem_code code, const struct health_member *m,
                    const char *first, const char *second)
 {
@@ -236,7 +241,7 @@ static void find_silent(const struct health_member *m, struct problem_list *list
     const bool was_stalled = strcmp(text_of(m->disk), "stalled") == 0; /* it cannot store a term */
     struct problem_draft draft = draft_on(PROBLEM_MEMBER_SILENT, m);
 
-    if (m->has_bad_files) { /* that is the cause, and a start would not help */
+    if (m->has_bad_files) { /* the files are the cause, and a start would not help */
         return;
     }
     draft.age_ms = is_timed ? m->silent_ms : 0;
@@ -252,7 +257,8 @@ static void find_silent(const struct health_member *m, struct problem_list *list
                 was_stalled ? ", and last reported a stalled disk" : "");
 }
 
-/* Returns PROBLEM_CODE_COUNT if the disk works, or is not known. */
+/* Returns the problem code for a disk state such as "low", or PROBLEM_CODE_COUNT if the disk works
+ * or its state is unknown. */
 static enum problem_code disk_code(const char *disk)
 {
     return text_of(disk)[0] == 0 || strcmp(disk, "ok") == 0 ? PROBLEM_CODE_COUNT
@@ -261,13 +267,15 @@ static enum problem_code disk_code(const char *disk)
                                                             : PROBLEM_DISK_STALLED;
 }
 
-/* Returns what the reason says of this node's faulty disk; NULL: it is about something else. */
+/* Returns the part of the node's status reason that describes its faulty disk, or NULL if there is
+ * none. */
 static const char *reason_of_disk(const struct health_facts *f)
 {
     return disk_code(f->disk) != PROBLEM_CODE_COUNT ? f->disk_reason : NULL;
 }
 
-/* Adds "web1: disk low (1.5 MiB free, 900.0 KiB in reserve)". */
+/* Adds the problem of this node's own disk, such as "web1: disk low (1.5 MiB free, 900.0 KiB in
+ * reserve)". */
 static void find_own_disk(const struct health_facts *f, struct problem_list *list)
 {
     const struct health_member self = self_of(f);
@@ -289,8 +297,8 @@ static void find_own_disk(const struct health_facts *f, struct problem_list *lis
     buf_done(&text);
 }
 
-/* Adds one problem for all links that a member lacks. Of a pair that lacks both directions, only the
- * first member has the problem. */
+/* Adds one problem for all links that the member at index `from` lacks. If two members lack the
+ * link in both directions, only the first of them gets the problem. */
 static void find_links(const struct health_facts *f, uint32_t from, struct problem_list *list)
 {
     const struct health_member *m = &f->members[from];
@@ -323,7 +331,8 @@ static bool all_share(const struct health_facts *f, const char *no_return)
     return f->members_count > 1;
 }
 
-/* Adds each member that could make no new connection, or one problem if all have the same fault. */
+/* Adds a TLS problem for each member that cannot make new connections, or a single problem if all
+ * members have the same fault. */
 static void find_no_returns(const struct health_facts *f, struct problem_list *list)
 {
     const struct problem_draft all = {
@@ -397,14 +406,15 @@ void health_find(const struct health_facts *f, struct problem_list *list)
     add_if_told(list, PROBLEM_QUOTA_FULL, f->quota);
 }
 
-/* ---- The verdict ---- */
+/* ---- The overall status ---- */
 
 static bool is_outage(const struct problem *p)
 {
     return p->code == PROBLEM_APPLICATION_DOWN || p->code == PROBLEM_LOCK_DOWN;
 }
 
-/* Only the first outage gets its whole text, so that the names of all services fit into the line. */
+/* Appends one problem to the summary line. Only the first outage gets its whole text, so that the
+ * names of all services fit into the line. */
 static void put_problem(const struct problem *p, bool follows_outage, struct buf *out)
 {
     if (follows_outage && is_outage(p) && p->subject[0]) {
@@ -415,7 +425,8 @@ static void put_problem(const struct problem *p, bool follows_outage, struct buf
     }
 }
 
-/* Appends each problem that changes the verdict, and the worst of the others. It counts the rest. */
+/* Appends to the summary line each problem that affects the overall status, the worst of the other
+ * problems, and the number of the rest. */
 static void put_problems(const struct problem_list *list, struct buf *out)
 {
     uint32_t more = list->left_out;
@@ -438,7 +449,7 @@ static void put_problems(const struct problem_list *list, struct buf *out)
     }
 }
 
-/* Is the cluster degraded for another reason than an application? */
+/* Returns true if the cluster is degraded by any problem other than an application that is down. */
 static bool is_degraded_itself(const struct problem_list *list)
 {
     PROBLEM_EACH (p, list) {

@@ -1,8 +1,8 @@
-/* health.h - the verdict on a cluster: a word for programs, a line for people, and the number of
- * failures it tolerates.
+/* health.h - the overall health of a cluster: a status word for programs, a line for people, and
+ * the number of failures that the cluster tolerates.
  *
- * Pure: plain facts become problems (problem.h), and the list of all problems gives the verdict.
- * raftd judges what the leader reports to every member, so all members come to the same verdict.
+ * Pure: plain facts become problems (problem.h), and the list of all problems gives the status.
+ * raftd evaluates what the leader reports to every member, so all members come to the same result.
  *
  * Threads: any. Ownership: facts are borrowed for the call, text is appended. */
 #ifndef RAFTD_CORE_HEALTH_HEALTH_H
@@ -24,44 +24,45 @@ enum health_status {
     HEALTH_STATUS_COUNT,
 };
 
-const char *health_status_name(enum health_status status); /* "healthy", "no_quorum" */
+/* Returns the machine-readable word for a status, such as "healthy" or "no_quorum". */
+const char *health_status_name(enum health_status status);
 
 struct health_member {
     uint64_t id;
-    const char *name;  /* "" or NULL: none */
+    const char *name;  /* "" or NULL if it has none */
     bool has_namesake; /* another member has that name */
     bool answers;      /* answers the leader, or this node if there is no leader */
     uint64_t silent_ms;
-    const char *refusal;   /* why the last connection to it was refused; NULL: it was not */
+    const char *refusal;   /* why the last connection to it was refused, or NULL */
     bool is_maintained;    /* it is in maintenance */
-    const char *disk;      /* "ok", "low", "slow", "stalled"; NULL: not known */
-    const char *lag;       /* of a voter that cannot write for it: "is far behind"; NULL: none */
-    const char *no_return; /* why its links would not come back after a break; NULL: they would */
-    bool has_bad_files;    /* that problem explains the state of its disk */
-    uint32_t lacks;        /* a bit for each of the members to which it has long had no link */
+    const char *disk;      /* "ok", "low", "slow" or "stalled"; NULL if unknown */
+    const char *lag;       /* why a lagging voter cannot write ("is far behind"), or NULL */
+    const char *no_return; /* why it could not reconnect after losing a link, or NULL */
+    bool has_bad_files;    /* lost or damaged files explain the state of its disk */
+    uint32_t lacks;        /* one bit for each member to which it has long had no link */
     /* What to do if it does not answer. Empty for the usual advice. */
     char silence_advice[PROBLEM_ADVICE_SIZE];
 };
 
-struct health_facts { /* text may be NULL or "" */
+struct health_facts { /* each text may be NULL or "" */
     uint64_t self;    /* id of this node */
     const char *name;
-    bool has_namesake;          /* as in struct health_member */
-    const char *state, *reason; /* as in `status` */
-    const char *disk_reason; /* the part of `reason` about the disk; NULL: it has another subject */
-    const char *two_clusters, *quota; /* sentences on these problems, which `reason` then lacks */
+    bool has_namesake;                /* as in struct health_member */
+    const char *state, *reason;       /* as in `status` */
+    const char *disk_reason;          /* the part of `reason` that is about the disk, or NULL */
+    const char *two_clusters, *quota; /* sentences on these problems, which `reason` then omits */
     bool leader_known;
     bool is_behind;       /* this node cannot apply what its leader sends, and `reason` says so */
     bool is_cut_off;      /* it hears its leader but has no link to it, and `reason` says so */
     bool awaits_election; /* a lost quorum has just returned, so no leader is to be expected yet */
     bool moves;           /* the leadership is about to move, and `reason` says why */
     uint64_t voters, need, reachable;
-    uint64_t unable;   /* reachable voters that cannot write */
-    uint64_t low;      /* those that can, but only from the reserve of their disk */
-    uint64_t unlinked; /* links that are missing or would not return lower the tolerance by this */
-    const char *quorum_advice; /* a sentence, if this node knows better than the table */
-    const char *services;      /* the names of those that need a leader: "billing, mail" */
-    uint32_t proving_ms;       /* after a failure, its new copy has to last so much longer */
+    uint64_t unable;           /* number of reachable voters that cannot write */
+    uint64_t low;              /* number of voters that can write only from their disk reserve */
+    uint64_t unlinked;         /* tolerance lost to links that are missing or could not reconnect */
+    const char *quorum_advice; /* a sentence that replaces the standard advice, or NULL */
+    const char *services;      /* names of the services that need a leader: "billing, mail" */
+    uint32_t proving_ms;       /* how much longer a failed service's new instance has to run */
     const char *disk;
     bool has_bad_files; /* as in struct health_member */
     uint64_t free_bytes, reserve_bytes;
@@ -71,17 +72,18 @@ struct health_facts { /* text may be NULL or "" */
 
 struct health {
     enum health_status status;
-    uint64_t tolerates;        /* of voters */
-    size_t headline_size;      /* of the line, up to the sentences of the problems */
-    size_t remark_size;        /* of its end, if that says why the leadership moves */
-    bool has_starting_service; /* it is within its allowance, and may yet fail */
-    uint32_t proving_ms; /* as in the facts, if only that copy decides whether it is healthy */
+    uint64_t tolerates;        /* number of voters that may fail */
+    size_t headline_size;      /* length of the line before the sentences on problems */
+    size_t remark_size;        /* length of the line's final remark on why the leadership moves */
+    bool has_starting_service; /* a service is still within its start time, and may yet fail */
+    uint32_t proving_ms;       /* as in the facts, if health depends only on that instance */
 };
 
-/* Adds the problems of the cluster and of its members. */
+/* Adds the problems of the cluster and of its members to `list`. */
 void health_find(const struct health_facts *f, struct problem_list *list);
-/* Appends one line without a newline: "healthy: 3 voters, tolerates 1 failure". The list has those
- * problems, and may have others. */
+/* Returns the overall health of the cluster, and appends a summary without a newline, such as
+ * "healthy: 3 voters, tolerates 1 failure". `list` must have the problems from health_find(), and
+ * may have others. */
 struct health health_judge(const struct health_facts *f, const struct problem_list *list,
                            struct buf *line);
 

@@ -12,14 +12,13 @@
 enum { MEMORY_DATA_MIN = 8 << 20 };
 
 struct memory_facts {
-    uint64_t data; /* as the quota counts it */
-    uint64_t host,
-        group;    /* the host's memory, and the limit of raftd's control group. 0: unknown */
-    bool was_low; /* the previous result */
+    uint64_t data;        /* size of the data, as the quota counts it */
+    uint64_t host, group; /* the host's memory, and the limit of raftd's cgroup; 0 if unknown */
+    bool was_low;         /* the previous result */
 };
 
-/* Returns true if the peak of a start or a snapshot comes close to a limit, and then appends the
- * figures to `detail`. */
+/* Returns true if the peak memory use during a start or a snapshot comes close to a limit. In that
+ * case it appends the figures to `detail`. */
 bool memory_is_low(const struct memory_facts *f, struct buf *detail);
 
 #endif

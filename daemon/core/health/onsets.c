@@ -1,6 +1,6 @@
 #include "core/health/onsets.h"
 
-enum { ONSETS_MAX = 8192 }; /* far above what a look finds: it limits only what is told */
+enum { ONSETS_MAX = 8192 }; /* far above what a scan finds; limits only received entries */
 
 void onsets_done(struct onsets *o)
 {
@@ -88,7 +88,7 @@ struct blob *onsets_tell(const struct onsets *o, uint64_t now)
 
 void onsets_take(struct onsets *o, const struct blob *told, uint64_t now, bool is_of_leader)
 {
-    enum { JITTER_MS = 200 }; /* messages take their time, and a shown time should not wander */
+    enum { JITTER_MS = 200 }; /* messages take time, and a shown time should not wander */
 
     for (size_t i = 0; told && i < told->size / sizeof(struct told_onset); i++) {
         const struct told_onset *t = (const struct told_onset *)(const void *)told->data + i;

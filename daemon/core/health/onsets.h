@@ -1,7 +1,8 @@
-/* onsets.h - since when each condition has lasted, such as "billing is not up".
+/* onsets.h - the start time of each ongoing condition, such as "billing is not up".
  *
- * Each member notes the conditions that it finds in each look. The leader tells its times to the
- * others, so all members show the same ones, and a new leader goes on with them.
+ * Each member records the conditions that it finds in each problem scan. The leader sends its start
+ * times to the others, so that all members show the same times and a new leader continues with
+ * them.
  *
  * Pure. Threads: any. Ownership: all zeros is an empty table; onsets_done() frees it. */
 #ifndef RAFTD_CORE_HEALTH_ONSETS_H
@@ -11,42 +12,48 @@
 
 enum { ONSETS_TOLD_MAX = 256 };
 
-struct told_onset { /* a message has a blob of these */
+struct told_onset { /* a message carries a blob of these */
     uint64_t key, age_ms;
 };
 
 struct onset {
     uint64_t key;
-    int64_t since; /* on this node's clock. It may be from before that clock began */
-    uint64_t look; /* the last one that has found it; 0: another member has told it */
-    bool is_local; /* it is this member's own matter, so it is not told */
+    int64_t since; /* on this node's clock; may precede the start of that clock */
+    uint64_t look; /* the last scan that found it; 0 if only another member reported it */
+    bool is_local; /* it concerns only this member, so it is not sent */
 };
 
 struct onsets {
     struct onset *items;
     uint32_t count, capacity;
-    uint64_t look;     /* counts the looks */
-    uint64_t now;      /* of this look */
-    uint64_t whole_at; /* the last look with a leader's report; 0: there was none */
-    uint64_t first_at; /* the first such look */
-    bool
-        has_new_leader; /* the caller sets it. That leader may have yet to learn the earlier times */
+    uint64_t look;       /* counts the scans */
+    uint64_t now;        /* time of the current scan */
+    uint64_t whole_at;   /* time of the last scan with a leader's report; 0 if none */
+    uint64_t first_at;   /* time of the first such scan */
+    bool has_new_leader; /* set by the caller; a new leader may not know the earlier times yet */
 };
 
 void onsets_done(struct onsets *o);
 
 void onsets_begin_look(struct onsets *o, uint64_t now);
-/* Notes that a condition holds, and returns its age. A new condition begins with `age_ms`. So does
- * one of which a new leader has told a later time. */
+/* Records that the condition `key` holds in this scan, and returns how long it has held. A new
+ * condition starts with the age `age_ms`. While the leader is new, `age_ms` also replaces a younger
+ * known age. */
 uint64_t onsets_note(struct onsets *o, uint64_t key, uint64_t age_ms, bool is_local);
-bool onsets_find(const struct onsets *o, uint64_t key, uint64_t *age_ms); /* did it hold lately? */
-/* Forgets the conditions that this look has not found. Without a leader's report, a look says
- * nothing of those that are not local. */
+/* Returns true if the condition `key` held in a recent scan, and gets its age. The age is 0
+ * otherwise. */
+bool onsets_find(const struct onsets *o, uint64_t key, uint64_t *age_ms);
+/* Ends a scan, and forgets the conditions that it has not found. If the scan had no leader's report
+ * (`is_whole` is false), only local conditions are forgotten. */
 void onsets_end_look(struct onsets *o, bool is_whole);
 
-struct blob *onsets_tell(const struct onsets *o, uint64_t now); /* one reference; NULL: none */
-/* Takes the times of the leader, and of a new one only those that are earlier. From a follower, it takes only those from before this node's first
- * whole look, which this node cannot have seen. `told` may be NULL. */
+/* Returns a new blob with the ages of the conditions to send to other members, or NULL if there are
+ * none. */
+struct blob *onsets_tell(const struct onsets *o, uint64_t now);
+/* Merges the start times that another member has sent; `told` may be NULL. The leader's times
+ * replace this node's, but those of a new leader only if they are earlier. A follower's times are
+ * taken only if they precede this node's first scan with a leader's report, because this node
+ * cannot have seen those. */
 void onsets_take(struct onsets *o, const struct blob *told, uint64_t now, bool is_of_leader);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "core/health/records.h"
 
-enum { SKEW_MS = 1000 }; /* a smaller difference of two clocks may be the delay of the message */
+enum { SKEW_MS = 1000 }; /* a smaller difference between two clocks may be message delay */
 
 static_assert((sizeof(struct order) + 32) * ORDERS_MAX <= ORDERS_BYTES_MAX, "all orders fit");
 
@@ -33,7 +33,8 @@ static bool is_before(const struct order *a, const struct order *b)
     return a->number != b->number ? a->number < b->number : a->id < b->id;
 }
 
-/* Inserts an order at its place. NULL: the set is full of later ones. */
+/* Inserts an audit record in sorted position, and returns it. Returns NULL if the set is full of
+ * later records. */
 static const struct order *insert(struct orders *o, const struct order *order)
 {
     if (o->count == ORDERS_MAX) {
@@ -51,7 +52,8 @@ static const struct order *insert(struct orders *o, const struct order *order)
     return place;
 }
 
-/* Adds an order, or takes the result of a known one. NULL: nothing has changed. */
+/* Adds an audit record, or copies its result into the known record with the same id. Returns the
+ * stored record, or NULL if nothing has changed. */
 static const struct order *take(struct orders *o, const struct order *order)
 {
     const struct order *found = orders_find(o, order->id);
@@ -77,7 +79,7 @@ const struct order *orders_note(struct orders *o, struct order order)
     return take(o, &order);
 }
 
-/* ---- Bytes: the clock, and a record for each order ---- */
+/* ---- Encoding: the clock, and then each audit record ---- */
 
 void orders_encode(const struct orders *o, uint64_t wall_ms, struct buf *out)
 {
@@ -125,7 +127,7 @@ static bool decode(struct cursor *in, struct order *item)
     return !in->bad && item->number <= INT64_MAX && item->took_ms <= INT64_MAX;
 }
 
-/* Returns a time of the sender on the clock of this node. */
+/* Converts a time from the sender's clock to this node's clock, given a reading of each. */
 static uint64_t translate(uint64_t at_ms, uint64_t theirs_ms, uint64_t ours_ms)
 {
     const bool agree = theirs_ms <= ours_ms + SKEW_MS && ours_ms <= theirs_ms + SKEW_MS;

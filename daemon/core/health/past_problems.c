@@ -9,14 +9,15 @@
 
 enum {
     SLACK_MS = 1000,  /* two times that differ by less are the same moment */
-    UNSEEN_MS = 5000, /* after so long without a look at a problem, its end is not known */
-    /* A longer time between two looks is a pause of this node. All other members seem silent then,
-     * so no problem begins in so many looks. */
+    UNSEEN_MS = 5000, /* if no scan saw a problem for this long, its end is unknown */
+    /* A longer time between two scans means that this node was paused. All other members then seem
+     * silent, so no new problem is recorded for the next DOUBTFUL_LOOKS scans. */
     PAUSE_MS = 750,
     DOUBTFUL_LOOKS = 2,
-    REPEATS_MAX = 8, /* if places are short, a problem with more of them gives one up */
-    /* A power cut leaves the length as it was saved. So the length is saved when it has grown by
-     * this part, and at least by this time. That makes about 50 writes in a week. */
+    REPEATS_MAX = 8, /* if slots are short, a problem with more repeats gives one up */
+    /* A power cut leaves the duration as it was last saved. So the duration is saved whenever it
+     * has grown by this fraction, and by at least GROWTH_MIN_MS. That makes about 50 writes in a
+     * week. */
     GROWTH_PART = 4,
     GROWTH_MIN_MS = 10000,
 };
@@ -41,7 +42,8 @@ enum past_rank past_problem_rank(const struct past_problem *p)
     return rank_of(p->is_minor, p->severity);
 }
 
-/* A member is known by its id, because its name may change. A service may move to another one. */
+/* Returns true if a past problem has this code and subject. A member is matched by its id, because
+ * its name may change. A service is matched by its name, because it may move to another member. */
 static bool is_about(const struct past_problem *p, enum problem_code code, uint32_t member,
                      const char *subject)
 {
@@ -50,7 +52,7 @@ static bool is_about(const struct past_problem *p, enum problem_code code, uint3
                                                        : strcmp(p->subject, subject) == 0);
 }
 
-/* ---- Places ---- */
+/* ---- Slots ---- */
 
 static void drop(struct past_problems *h, struct past_problem *p)
 {
@@ -70,8 +72,9 @@ static uint32_t count_repeats(const struct past_problems *h, const struct past_p
     return count;
 }
 
-/* Returns the problem that is missed least: the shortest one of those that flap, or else the oldest
- * one that has ended, or else the oldest one that the last look could not see. NULL: all still last. */
+/* Returns the problem of this rank to drop when a slot is needed: the shortest of those that flap,
+ * or else the oldest that has ended, or else the oldest that the last scan could not see. Returns
+ * NULL if all of them still last. */
 static struct past_problem *find_dispensable(const struct past_problems *h, enum past_rank rank)
 {
     struct past_problem *oldest = NULL, *shortest = NULL, *unseen = NULL;
@@ -93,7 +96,8 @@ static struct past_problem *find_dispensable(const struct past_problems *h, enum
     return shortest ? shortest : oldest ? oldest : unseen;
 }
 
-/* Frees a place of this rank if all are taken. False: their problems still last. */
+/* Makes sure that a slot of this rank is free, if necessary by dropping a problem. Returns false if
+ * all slots hold problems that still last. */
 static bool make_room(struct past_problems *h, enum past_rank rank)
 {
     uint32_t count = 0;
@@ -111,7 +115,8 @@ static bool make_room(struct past_problems *h, enum past_rank rank)
     return dispensable != NULL;
 }
 
-/* Copies the text and the cause of a problem. Both together take the room of one text in the file. */
+/* Copies the text and the cause of a problem into its history entry. The text is cut so that both
+ * together take no more space in the file than one text. */
 static void take_words(struct past_problem *p, const struct problem *words)
 {
     mem_free(p->text);
@@ -124,7 +129,8 @@ static void take_words(struct past_problem *p, const struct problem *words)
     }
 }
 
-/* Appends a copy of `item` with these texts and this cause. NULL: there is no place for it. */
+/* Appends a copy of `item` to the history, with the subject, text and cause of `words`. Returns the
+ * copy, or NULL if no slot is available. */
 static struct past_problem *append(struct past_problems *h, struct past_problem item,
                                    const struct problem *words)
 {
@@ -147,7 +153,7 @@ void past_problems_done(struct past_problems *h)
     *h = (struct past_problems){0};
 }
 
-/* ---- A look ---- */
+/* ---- A scan ---- */
 
 static void edit(struct past_problems *h, struct past_problem *p)
 {
@@ -160,14 +166,16 @@ static uint64_t before(uint64_t at_ms, uint64_t ms)
     return at_ms - min_u64(at_ms, ms);
 }
 
-/* Extends a problem that is still listed. If the wall clock was set, its beginning follows. */
+/* Extends the duration of a problem that is still listed. If the wall clock was set, the start time
+ * is shifted with it. */
 static void extend(struct past_problems *h, struct past_problem *p, const struct problem *present,
                    const struct past_look *look)
 {
     p->length_ms += look->now - p->seen_at;
     p->seen_at = look->now;
     p->proving_ms = present->proving_ms;
-    if (!p->cause && present->cause.code) { /* an instance may report it only when it has ended */
+    /* an instance may report the cause only when it has ended */
+    if (!p->cause && present->cause.code) {
         take_words(p, present);
         edit(h, p);
     }
@@ -180,7 +188,8 @@ static void extend(struct past_problems *h, struct past_problem *p, const struct
     }
 }
 
-/* Ends a problem. If a copy has proved itself, the outage ended when that copy started. */
+/* Records that a problem has ended. If a new instance had to run for a while to count as up, the
+ * outage is taken to have ended when that instance started. */
 static void end(struct past_problems *h, struct past_problem *p, const struct past_look *look)
 {
     const uint64_t unseen_ms = look->now - p->seen_at;
@@ -194,7 +203,8 @@ static void end(struct past_problems *h, struct past_problem *p, const struct pa
     look->tell(look->arg, p, NULL);
 }
 
-/* Could the list lack this problem although it lasts? */
+/* Returns true if a problem may still last although the scan's list lacks it, because the list
+ * overflowed or had no leader's report. */
 static bool may_be_hidden(const struct past_problem *p, const struct past_look *look)
 {
     const struct problem_list *list = look->list;
@@ -206,7 +216,7 @@ static bool may_be_hidden(const struct past_problem *p, const struct past_look *
            p->member != look->self;
 }
 
-/* Returns the problem with this number, counting through the list and then through its overflow.
+/* Returns the problem at index `at`, counting through the list and then through its overflow.
  * Returns NULL after the last one. */
 static const struct problem *problem_at(const struct problem_list *list, uint32_t at)
 {
@@ -241,8 +251,9 @@ static struct past_problem *find_newest(const struct past_problems *h,
     return newest;
 }
 
-/* Records a problem that has lasted, unless the history has it. If it began before the end of its
- * predecessor, as after a restart of this node, both are one. That one may also become worse. */
+/* Adds a problem that has passed its delay to the history, unless it is already there with the same
+ * rank or a worse one. If it began before the previous entry for it ended, as after a restart of
+ * this node, the two are merged. */
 static void begin(struct past_problems *h, const struct problem *present,
                   const struct past_look *look)
 {
@@ -281,7 +292,8 @@ static void begin(struct past_problems *h, const struct problem *present,
     }
 }
 
-/* If all looks are slow, some of them still count. */
+/* Returns true if this scan follows a pause of this node so closely that it must not begin new
+ * problems. Call it once per scan. If all scans are slow, some of them still count. */
 static bool is_doubtful(struct past_problems *h, mono_ms now)
 {
     if (h->doubtful_looks) {
@@ -315,7 +327,8 @@ void past_problems_follow(struct past_problems *h, const struct past_look *look)
     }
 }
 
-/* The output is not compared, because a script may print a new text in each run. */
+/* Returns true if two failure causes are the same. The output is not compared, because a script may
+ * print a new text in each run. */
 static bool is_same_cause(const struct cause *a, const struct cause *b)
 {
     return a->code == b->code && a->value == b->value && strcmp(a->unit, b->unit) == 0 &&
@@ -350,7 +363,7 @@ void past_problems_stop(struct past_problems *h)
     }
 }
 
-/* ---- Bytes: a record for each problem. A code is stored as its word ---- */
+/* ---- Encoding: a record for each problem. A code is stored as its word ---- */
 
 void past_problems_encode(const struct past_problems *h, struct buf *out)
 {
@@ -377,7 +390,8 @@ void past_problems_encode(const struct past_problems *h, struct buf *out)
     records_close(out);
 }
 
-/* Appends the problem of a record. One with the code of a later release is left out. */
+/* Decodes one record, and appends its problem to the history. A problem with a code from a later
+ * release is skipped. */
 static void decode(struct past_problems *h, struct cursor *in)
 {
     struct past_problem item = {.has_ended = true};

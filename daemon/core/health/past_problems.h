@@ -1,8 +1,8 @@
-/* past_problems.h - the beginning and the length of the last problems that this node has seen.
+/* past_problems.h - the start and the duration of the last problems that this node has seen.
  *
- * It is only for people: no decision depends on it. Critical problems, warnings and minor problems
- * have places of their own, so one kind never pushes out another. Lengths come from the monotonic
- * clock.
+ * The history is only for people: no decision depends on it. Critical problems, warnings and minor
+ * problems have separate slots, so one kind never pushes out another. Durations come from the
+ * monotonic clock.
  *
  * Pure. Threads: one history, one thread. Ownership: all zeros is an empty history. It owns its
  * items until past_problems_done(). */
@@ -16,37 +16,37 @@
 enum past_rank { PAST_MINOR, PAST_WARNING, PAST_CRITICAL, PAST_RANKS };
 
 enum {
-    PAST_PROBLEMS_MAX = 64, /* of the warnings, and of the critical problems */
+    PAST_PROBLEMS_MAX = 64, /* slots for warnings, and as many for critical problems */
     PAST_MINOR_MAX = 8,
-    PAST_PROBLEMS_BYTES_MAX = 192 << 10, /* of their encoding. 0.9.0 reads no larger file */
+    PAST_PROBLEMS_BYTES_MAX = 192 << 10, /* maximum encoded size; 0.9.0 reads no larger file */
 };
 
 struct past_problem {
     enum problem_code code;
-    enum problem_severity severity; /* the worst that it has had */
+    enum problem_severity severity; /* the worst severity that it has had */
     bool is_minor;
-    bool is_consequence; /* of a lost quorum */
+    bool is_consequence; /* it was a consequence of a lost quorum */
     uint32_t member;
-    char *subject, *text; /* the sentence is from the time when it got that severity */
-    struct cause *cause;  /* the first one that was reported; NULL: none was */
+    char *subject, *text; /* `text` is from the time when it reached that severity */
+    struct cause *cause;  /* the first cause that was reported, or NULL */
     uint32_t cause_member;
     uint64_t since_ms; /* wall clock */
     uint64_t length_ms;
     bool has_ended;
     bool is_end_unseen; /* this node was stopped or cut off, so it may have lasted longer */
     bool was_open;      /* it still lasted when the previous process saved it */
-    /* While it lasts: */
-    mono_ms seen_at;     /* the last look that has found it. The length is as of then */
-    uint64_t proving_ms; /* as of that look */
-    uint64_t edited_ms;  /* its length at its last edit */
+    /* While the problem lasts: */
+    mono_ms seen_at;     /* the last scan that found it; `length_ms` is as of then */
+    uint64_t proving_ms; /* as of that scan */
+    uint64_t edited_ms;  /* `length_ms` at the last edit */
 };
 
 struct past_problems {
     struct past_problem *items; /* in the order in which they were recorded */
     uint32_t count, capacity;
-    uint64_t edits; /* grows when the history is worth saving */
+    uint64_t edits; /* grows when the history should be saved */
     mono_ms looked_at;
-    uint32_t doubtful_looks; /* that are left after a pause of this node */
+    uint32_t doubtful_looks; /* scans still to be distrusted after a pause of this node */
 };
 
 struct past_look {
@@ -54,24 +54,27 @@ struct past_look {
     uint32_t self; /* the id of this node */
     mono_ms now;
     uint64_t wall_ms;
-    /* Is called if a problem begins or becomes critical. It is called with NULL at the end. */
+    /* Called when a problem begins or becomes critical, and with `present` NULL when it ends. */
     void (*tell)(void *arg, const struct past_problem *past, const struct problem *present);
     void *arg;
 };
 
 void past_problems_follow(struct past_problems *h, const struct past_look *look);
-/* Records a failure of a service as a problem without a length. It is left out if the history has the
- * same cause within `same_ms`, so each poll may report it again. A cause on another member is the same
- * only if `ignores_member`. */
+/* Records a failure of a service as a problem without a duration. It is skipped if the history has
+ * the same cause within `same_ms`, so each poll may report it again. A cause on another member
+ * counts as the same only if `ignores_member` is set. */
 void past_problems_add_failure(struct past_problems *h, const struct problem *failure,
                                uint64_t wall_ms, uint64_t same_ms, bool ignores_member);
-void past_problems_stop(struct past_problems *h); /* before the last save */
+/* Marks the history as changed if any problem still lasts, so that its final duration is saved.
+ * Call it before the last save. */
+void past_problems_stop(struct past_problems *h);
 void past_problems_done(struct past_problems *h);
 enum past_rank past_problem_rank(const struct past_problem *p);
 
 void past_problems_encode(const struct past_problems *h, struct buf *out);
-/* Into an empty history, up to the first damaged record. A problem that still lasted has an unseen
- * end, until a look finds that it has lasted all the time. */
+/* Decodes problems into an empty history, up to the first damaged record. A problem that still
+ * lasted when it was saved is marked as having an unseen end, until a scan finds that it has lasted
+ * all the time. */
 void past_problems_decode(struct past_problems *h, struct cursor *in);
 
 #endif

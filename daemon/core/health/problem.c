@@ -52,7 +52,8 @@ struct cursor problem_subject(const char *name)
     return cursor_over(name ? name : "", name ? strlen(name) : 0);
 }
 
-/* It hashes the word, because members of different releases compare their keys. */
+/* Returns the key for the start time of a problem. It hashes the code's word and not its number,
+ * because members of different releases compare their keys. */
 uint64_t problem_key(enum problem_code code, struct cursor subject, uint32_t member)
 {
     const uint64_t key = hash64(member, problem_table[code].word, strlen(problem_table[code].word));
@@ -83,7 +84,8 @@ struct problem_name problem_name(struct cursor subject)
     return name;
 }
 
-/* Copies as many whole characters as fit. */
+/* Copies as many whole UTF-8 characters of `from` as fit into `size` bytes, and terminates the
+ * string. */
 static void copy_text(char *to, size_t size, struct buf *from)
 {
     const size_t used = utf8_cut(buf_str(from), size - 1);
@@ -92,7 +94,8 @@ static void copy_text(char *to, size_t size, struct buf *from)
     to[used] = 0;
 }
 
-/* Appends the subject in place of a placeholder. A member with a namesake needs its id. */
+/* Appends a problem's subject in place of a placeholder in its advice. A member that shares its
+ * name with another member is identified by its id. */
 static void put_subject(const struct problem_draft *about, bool is_operand, struct buf *out)
 {
     if (!about || !about->subject.left) {
@@ -122,7 +125,8 @@ void problem_put_advice(const char *pattern, const struct problem_draft *about, 
     }
 }
 
-/* If the subject is too long, NAME stays, because a name that is cut could mean something else. */
+/* Sets a problem's advice from `pattern`. If the subject makes it too long, the placeholder NAME
+ * stays, because a truncated name could mean something else. */
 static void set_advice(struct problem *p, const char *pattern, const struct problem_draft *about)
 {
     struct buf text = BUF_INIT;
@@ -136,7 +140,8 @@ static void set_advice(struct problem *p, const char *pattern, const struct prob
     buf_done(&text);
 }
 
-/* A hidden problem has only what the table says of its code. */
+/* Sets the subject, text, cause and advice of a problem from its draft. A hidden problem gets only
+ * the generic texts for its code. */
 static void set_words(struct problem *p, const struct problem_draft *draft, bool is_hidden,
                       struct buf *text)
 {
@@ -164,13 +169,14 @@ static void set_words(struct problem *p, const struct problem_draft *draft, bool
 
 /* ---- The list ---- */
 
-/* The list is sorted by this number. */
+/* Returns the sort key of a problem. The list has the highest first. */
 static unsigned badness(const struct problem *p)
 {
     return 4U * p->severity + 2U * !!(problem_table[p->code].flags & PROBLEM_IS_HEAD) + p->degrades;
 }
 
-/* No local user without rights can push another problem out. */
+/* Returns the priority of a problem for staying in a full list. Minor problems rank lowest, so that
+ * an unprivileged local user cannot push out another problem. */
 static unsigned importance(const struct problem *p)
 {
     return 8U * !p->is_minor + badness(p);
@@ -205,8 +211,8 @@ void problem_list_clear(struct problem_list *list)
     }
 }
 
-/* Copies a problem that the list leaves out to the overflow. Returns the copy, or NULL if there is no
- * room for it. */
+/* Copies a problem that the list leaves out to the overflow. Returns the copy, or NULL if there is
+ * no space for it. */
 static struct problem *leave_out(struct problem_list *list, const struct problem *p)
 {
     struct problem_overflow *overflow = list->overflow;
@@ -227,7 +233,8 @@ static struct problem *leave_out(struct problem_list *list, const struct problem
     return &overflow->items[overflow->count++];
 }
 
-/* Makes room in a full list. False: each listed problem is at least as important as `p`. */
+/* Makes space for `p` in a full list by leaving out the least important problem. Returns false if
+ * each listed problem is at least as important as `p`. */
 static bool make_room(struct problem_list *list, const struct problem *p)
 {
     struct problem *least = list->items;
@@ -244,7 +251,8 @@ static bool make_room(struct problem_list *list, const struct problem *p)
     return true;
 }
 
-/* Returns the place of the problem in the list or in its overflow, or NULL if both are full. */
+/* Inserts a problem into the sorted list, or else into its overflow. Returns the stored copy, or
+ * NULL if both are full. */
 static struct problem *insert(struct problem_list *list, const struct problem *p)
 {
     if (list->count == PROBLEMS_MAX && !make_room(list, p)) {
@@ -272,11 +280,11 @@ static uint64_t age_of(const struct problem_list *list, const struct problem_dra
                        problem_table[draft->code].flags & PROBLEM_LOCAL);
 }
 
-/* Returns true if the maintenance has caused the problem. Such a problem gets no onset, so its delay
- * begins only when the maintenance has ended. */
+/* Returns true if the current maintenance has caused the problem. Such a problem gets no start
+ * time, so its delay begins only when the maintenance has ended. */
 static bool is_planned(const struct problem_list *list, const struct problem_draft *draft)
 {
-    enum { SLACK_MS = 1000 }; /* the look that finds the maintenance may come after the drain */
+    enum { SLACK_MS = 1000 }; /* the scan that finds the maintenance may come after the drain */
     const struct problem_row *row = &problem_table[draft->code];
     const struct problem_context *context = &list->context;
     uint64_t known_ms = 0;
@@ -292,7 +300,8 @@ static bool is_planned(const struct problem_list *list, const struct problem_dra
     return max_u64(known_ms, draft->age_ms) <= context->maintenance_ms + SLACK_MS;
 }
 
-/* Fills in all of a problem but its words. Returns false if it is too young to be listed. */
+/* Fills in a problem from its draft, except for the texts. Returns false if the problem is too
+ * young to be listed. */
 static bool evaluate(const struct problem_list *list, const struct problem_draft *draft,
                      struct problem *out)
 {

@@ -1,5 +1,5 @@
-/* problem.h - the list of what is wrong with a cluster. Each view prints this list, and the verdict
- * of health.h comes from it. problem_codes.h has the table of all problems.
+/* problem.h - the list of what is wrong with a cluster. Each view prints this list, and health.h
+ * derives the overall status from it. problem_codes.h has the table of all problems.
  *
  * Pure. Threads: any. Ownership: plain data, which borrows only `onsets` and `overflow`. */
 #ifndef RAFTD_CORE_HEALTH_PROBLEM_H
@@ -16,7 +16,7 @@ enum problem_code { PROBLEM_CODES(PROBLEM_SYMBOL) PROBLEM_CODE_COUNT };
 
 enum problem_severity { SEVERITY_WARNING, SEVERITY_CRITICAL };
 
-enum problem_kind { /* of its subject */
+enum problem_kind { /* what a problem is about */
                     SUBJECT_CLUSTER,
                     SUBJECT_MEMBER,
                     SUBJECT_APPLICATION,
@@ -26,14 +26,15 @@ enum problem_kind { /* of its subject */
 };
 
 enum {
-    /* It makes the cluster degraded, so it is listed at once, as a warning until its delay is over.
-     * Other problems are listed only after their delay, and degrade the cluster if they are critical. */
+    /* The problem makes the cluster degraded, so it is listed at once, as a warning until its delay
+     * is over. Other problems are listed only after their delay, and degrade the cluster if they
+     * are critical. */
     PROBLEM_DEGRADES = 1,
     PROBLEM_LOCAL = 2,   /* each member finds it for itself, also without a leader */
-    PROBLEM_IN_LINE = 4, /* the line of the verdict has it, also beside worse ones */
-    PROBLEM_IS_HEAD = 8, /* that line begins with it */
-    /* A maintenance causes it. So it is not listed if it began during one, and is about the member in
-     * maintenance or about a service. */
+    PROBLEM_IN_LINE = 4, /* the summary line includes it, even beside worse problems */
+    PROBLEM_IS_HEAD = 8, /* the summary line begins with it */
+    /* A maintenance can cause the problem. So it is not listed if it began during a maintenance,
+     * and is about the member in maintenance or about a service. */
     PROBLEM_PLANNED = 16,
     PROBLEM_HEADLINE = PROBLEM_IS_HEAD | PROBLEM_LOCAL | PROBLEM_DEGRADES,
 };
@@ -49,13 +50,13 @@ extern const struct problem_row problem_table[PROBLEM_CODE_COUNT];
 
 const char *problem_severity_word(enum problem_severity severity);
 const char *problem_kind_word(enum problem_kind kind);
-/* PROBLEM_CODE_COUNT: no code has this word. */
+/* Returns the problem code with this word, or PROBLEM_CODE_COUNT if there is none. */
 enum problem_code problem_code_of(const void *word, size_t size);
 
 enum {
     PROBLEMS_MAX = 32,
     PROBLEM_OVERFLOW_MAX = 24,
-    PROBLEM_OVERFLOW_PER_CODE = 8, /* so that a flood of one code leaves room for the others */
+    PROBLEM_OVERFLOW_PER_CODE = 8, /* so that a flood of one code leaves space for the others */
     PROBLEM_SUBJECT_SIZE = 256,
     PROBLEM_TEXT_SIZE = 1024,
     PROBLEM_ADVICE_SIZE = 512,
@@ -64,48 +65,48 @@ enum {
 struct problem {
     enum problem_code code;
     enum problem_severity severity;
-    uint32_t member; /* of the kind SUBJECT_MEMBER; else 0 */
+    uint32_t member; /* the subject, if its kind is SUBJECT_MEMBER; else 0 */
     uint64_t age_ms;
-    uint32_t proving_ms; /* a new copy has run for so long, but does not count as up yet */
+    uint32_t proving_ms; /* how long a new instance has run that does not count as up yet */
     bool has_lasted;     /* its delay is over */
     bool degrades;       /* it makes the cluster degraded */
     bool is_minor;       /* any local user could have caused it */
-    bool is_consequence; /* of a lost quorum, which is listed as the critical problem instead */
-    /* A name, in which %XX stands for %, a control character or a byte that is not UTF-8. "": the
-     * subject is the cluster, or is hidden. */
+    bool is_consequence; /* caused by a lost quorum, which is listed as the critical problem */
+    /* A name, in which %XX stands for %, a control character or a byte that is not UTF-8. It is ""
+     * if the subject is the cluster, or is hidden. */
     char subject[PROBLEM_SUBJECT_SIZE];
-    char text[PROBLEM_TEXT_SIZE];     /* it names the subject, and has no full stop at its end */
+    char text[PROBLEM_TEXT_SIZE];     /* names the subject, and has no full stop at its end */
     char advice[PROBLEM_ADVICE_SIZE]; /* whole sentences */
-    struct cause cause;               /* of a service's last failure */
-    uint32_t cause_member;            /* on which it has failed; 0: not known */
+    struct cause cause;               /* the cause of a service's last failure */
+    uint32_t cause_member;            /* the member on which it failed; 0 if unknown */
 };
 
 /* The problems that a full list leaves out. Only the history reads them. */
 struct problem_overflow {
     uint32_t count;
-    uint64_t dropped_codes; /* a bit for each code of which a problem is missing here, too */
+    uint64_t dropped_codes; /* one bit for each code with a problem that did not fit here either */
     struct problem items[PROBLEM_OVERFLOW_MAX];
 };
 static_assert(PROBLEM_CODE_COUNT <= 64, "each code has a bit");
 
-/* The circumstances that explain some problems. All zeros: there are none. */
+/* The circumstances that explain some problems. All zeros means that there are none. */
 struct problem_context {
-    uint32_t maintained;      /* the member that is in maintenance; 0: none */
+    uint32_t maintained;      /* the member that is in maintenance; 0 if none */
     uint64_t maintenance_ms;  /* the age of that maintenance */
     bool is_new_cluster;      /* its services are still being set up */
-    bool has_regained_quorum; /* so recently that the services are still starting again */
+    bool has_regained_quorum; /* the quorum returned so recently that services are still starting */
 };
 
 struct problem_list {
     /* The caller sets these, and calls problem_list_clear(): */
     struct problem_overflow *overflow; /* may be NULL */
-    struct onsets *onsets;             /* NULL: each problem is as old as its draft says */
-    bool hides_locks;                  /* the names of locks and jobs */
+    struct onsets *onsets;             /* if NULL, each problem is as old as its draft says */
+    bool hides_locks;                  /* hide the names of locks and jobs */
     bool is_partial; /* there is no leader's report, so services and findings are missing */
 
     struct problem_context context;
     uint32_t count, left_out;
-    bool degrades;                      /* one of them does, also one that is left out */
+    bool degrades; /* some problem degrades the cluster, even if it was left out */
     struct problem items[PROBLEMS_MAX]; /* the worst first */
 };
 
@@ -117,39 +118,43 @@ struct problem_draft {
     struct cursor subject; /* a name. A member without one is shown by its id */
     uint32_t member;
     bool has_namesake;  /* another member has that name, so the advice gives the id */
-    uint64_t age_ms;    /* if it is known to be older than this look */
-    bool has_own_times; /* `age_ms` is final, and `lasted_ms` is held against the delay */
+    uint64_t age_ms;    /* set if the problem is known to be older than this scan */
+    bool has_own_times; /* `age_ms` is final, and `lasted_ms` is compared with the delay */
     uint64_t lasted_ms;
     uint32_t proving_ms;
     bool is_minor;
-    bool degrades; /* after its delay, although the table does not say so */
+    bool degrades; /* degrades the cluster after its delay, whatever the table says */
     bool
-        follows_quorum_loss; /* the service has stopped for lack of a leader, and not failed since */
-    bool has_never_run;      /* the service is listed, but no instance of it has been seen yet */
-    bool is_only_warning;    /* it never becomes critical, and does not degrade the cluster */
-    const struct cause *cause; /* NULL: none is known. The text must not contain its output */
+        /* the service stopped for lack of a leader, and has not failed since */
+        follows_quorum_loss;
+    bool has_never_run;        /* the service is listed, but no instance of it has been seen yet */
+    bool is_only_warning;      /* it never becomes critical, and does not degrade the cluster */
+    const struct cause *cause; /* NULL if unknown. The problem's text must not contain its output */
     uint32_t cause_member;
     uint32_t other_member; /* the far end, if the problem is about one link; else 0 */
-    const char *advice;    /* NULL: that of the table */
+    const char *advice;    /* NULL for the advice from the table */
 };
 
-struct cursor problem_subject(const char *name); /* `name` may be NULL */
-/* The key of its onset. */
+/* Returns a name as the subject of a problem. NULL gives an empty subject. */
+struct cursor problem_subject(const char *name);
+/* Returns the key under which the start time of a problem is recorded. */
 uint64_t problem_key(enum problem_code code, struct cursor subject, uint32_t member);
 
-/* Empties the list, its overflow and its context for the next look. */
+/* Empties the list, its overflow and its context for the next scan. */
 void problem_list_clear(struct problem_list *list);
-/* Adds a problem, unless its delay hides it or a maintenance explains it. `format` makes its text. A full list leaves out the
- * least important problem. */
+/* Adds a problem to the list, unless its delay hides it or a maintenance explains it. `format`
+ * gives its text. A full list leaves out the least important problem. */
 void problem_add(struct problem_list *list, const struct problem_draft *draft, const char *format,
                  ...) __attribute__((format(printf, 3, 4)));
-/* A member that dies during each snapshot is also silent, behind and unsteady. This gives those problems
- * the advice of their cause, because their own blames the network or the disk. */
+/* Gives the advice of snapshot_interrupted to the other problems of the same member that follow
+ * from it. A member that dies during each snapshot is also silent, behind and unsteady, and the
+ * advice for those problems blames the network or the disk. */
 void problem_list_advise_by_cause(struct problem_list *list);
-/* Appends an advice with the subject of `about` in place of each placeholder, quoted for a shell.
- * If `about` is NULL or has no subject, each placeholder becomes NAME. */
+/* Appends the advice `pattern`, with each placeholder replaced by the subject of `about`, quoted
+ * for a shell. If `about` is NULL or has no subject, each placeholder becomes NAME. */
 void problem_put_advice(const char *pattern, const struct problem_draft *about, struct buf *out);
-/* Returns the subject as problem_add() stores it, for the text of the problem. */
+/* A subject in the escaped form in which problem_add() stores it, for use in the text of a
+ * problem. */
 struct problem_name {
     char text[PROBLEM_SUBJECT_SIZE];
 };

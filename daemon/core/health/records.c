@@ -1,4 +1,4 @@
-/* A record is its size, its fields and a sum of both. An empty record ends the series. */
+/* A record is its size, its fields and a checksum of both. An empty record ends the series. */
 #include "core/health/records.h"
 
 #include <string.h>

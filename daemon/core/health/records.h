@@ -1,7 +1,8 @@
-/* records.h - a series of records with a checksum each, for the history of problems and orders.
+/* records.h - a series of records with a checksum each, for the history of problems and the audit
+ * records.
  *
- * A memo is overwritten in place. If the power fails meanwhile, the records before the damage can
- * still be read. A reader ignores further bytes at the end of a record, so fields can be added.
+ * A cache file is overwritten in place. If the power fails meanwhile, the records before the damage
+ * can still be read. A reader ignores further bytes at the end of a record, so fields can be added.
  *
  * Pure. Threads: any. */
 #ifndef RAFTD_CORE_HEALTH_RECORDS_H
@@ -9,13 +10,18 @@
 
 #include "base/buf.h"
 
-size_t records_begin(struct buf *out); /* returns `at` for the end of this record */
+/* Begins a record, and returns the offset to pass to records_end(). */
+size_t records_begin(struct buf *out);
 void records_end(struct buf *out, size_t at);
-void records_close(struct buf *out);                      /* after the last record */
-void records_put_text(struct buf *out, const char *text); /* up to 65535 bytes */
+/* Appends the empty record that ends a series. Call it after the last record. */
+void records_close(struct buf *out);
+/* Appends a text of up to 65535 bytes to a record, preceded by its length. */
+void records_put_text(struct buf *out, const char *text);
 
-/* Gives the next record. False: the series has ended, or else `in->bad` is set. */
+/* Gets the next record. Returns false at the end of the series, or with `in->bad` set if the record
+ * is damaged. */
 bool records_next(struct cursor *in, struct cursor *record);
-void records_take_text(struct cursor *record, char *text, size_t size); /* cuts it to fit */
+/* Reads a text from a record into `text`, truncated to fit `size` bytes with its terminator. */
+void records_take_text(struct cursor *record, char *text, size_t size);
 
 #endif

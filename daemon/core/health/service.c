@@ -5,8 +5,8 @@
 #include "base/minmax.h"
 
 enum {
-    /* Ages travel in messages, so two reports of one end can differ by this much. They also
-     * differ by up to this part of the age, because the members' clocks have different rates. */
+    /* Ages travel in messages, so two reports of one end can differ by this much. They can also
+     * differ by the age divided by DRIFT_PART, because the members' clocks have different rates. */
     JITTER_MS = 100,
     DRIFT_PART = 16,
     /* A service in a restart loop is expected to come back for at least this long. */
@@ -31,8 +31,8 @@ enum event {
     STOPS,
     ABSENT,
     FADES,   /* no host has an instance, but one may be about to return */
-    GONE,    /* that has lasted */
-    UNKNOWN, /* and no member remembers the service */
+    GONE,    /* no host has had an instance for a while */
+    UNKNOWN, /* as GONE, and no member remembers the service */
     PAUSES,
     EVENTS,
 };
@@ -49,7 +49,8 @@ enum event {
 #define OFF SERVICE_STOPPED
 #define PAU SERVICE_PAUSED
 
-/* The next state. Only WORKS, or the intent of an operator, leads out of an outage. */
+/* The next state, by event and present state. Only WORKS, or the intent of an operator, leads out
+ * of an outage. */
 /* clang-format off */
 static const uint8_t transitions[EVENTS][SERVICE_STATES] = {
     /* from:      RET  UP_  STP  STA  MOV  MIS  DWN  PRV  UNC  OFF  PAU */
@@ -101,7 +102,8 @@ static void set_earliest(struct service_status *s, enum service_clock clock, ser
     s->at[clock] = at < s->at[clock] ? at : s->at[clock];
 }
 
-/* Applies an event that began at `since`, and sets the clocks of the new state. */
+/* Applies an event that began at `since` to the service's state machine, and sets the clocks of the
+ * new state. */
 static void step(struct service_status *s, enum event event, service_time since, service_time now)
 {
     const enum service_state from = s->state, to = transitions[event][from];
@@ -139,7 +141,8 @@ struct service_status service_new(uint64_t key, service_time now)
 
 /* ---- Standbys whose last start has failed ---- */
 
-/* Returns the entry of this member, or a free entry for the member 0. NULL: there is none. */
+/* Returns the failed-start entry of `member`, or a free entry if `member` is 0. Returns NULL if
+ * there is none. */
 static struct service_failed_start *failed_start_of(struct service_status *s, uint32_t member)
 {
     for (uint32_t i = 0; i < SERVICE_STANDBYS_MAX; i++) {
@@ -169,8 +172,10 @@ void service_add_standby(struct service_observation *o, struct service_standby s
     }
 }
 
-/* The first instance that waits after a failure was restarted by its unit, which repairs nothing.
- * A waiting instance does not run the program, so it takes an operator to replace that one. */
+/* Copies the observed standbys into the record, and marks those whose last start has failed. The
+ * first instance that waits after a failure was restarted by its unit, which repairs nothing. A
+ * waiting instance does not run the program, so if it is replaced in turn, an operator has acted
+ * and the failure is cleared. */
 static void take_standbys(struct service_record *r, const struct service_observation *o)
 {
     r->standbys_count = o->standbys_count;
@@ -202,7 +207,8 @@ static bool is_counted(const struct service_status *s, const struct service_end 
            at <= s->at[SERVICE_ENDED] + JITTER_MS + (service_time)(end->age_ms / DRIFT_PART);
 }
 
-/* A second failed start on one member shows that a unit keeps restarting the service. */
+/* Counts a failure of the service on `member`, and tracks the longest wait of a restart loop. A
+ * second failed start on one member shows that a unit keeps restarting the service. */
 static void count_failure(struct service_status *s, uint32_t member, bool was_up, service_time at)
 {
     const uint64_t gap_ms = min_u64(service_age_ms(s, SERVICE_FAILED, at), UINT32_MAX);
@@ -215,8 +221,9 @@ static void count_failure(struct service_status *s, uint32_t member, bool was_up
     set_failed_start(s, member, !was_up);
 }
 
-/* A run that was never up has failed if it ended by itself. An operator may stop such a run once on
- * each host, but further stops mean that something keeps restarting the service. */
+/* Returns true if the end of a run counts as a failure. A run that was never up has failed if it
+ * ended by itself. An operator may stop such a run once on each host, but further stops mean that
+ * something keeps restarting the service. */
 static bool is_failure(const struct service_status *s, const struct service_end *end, bool was_up)
 {
     return end->how == SERVICE_END_FAILED || (end->how == SERVICE_END_EXITED && !was_up) ||
@@ -301,7 +308,8 @@ void service_note_outage(struct service_status *s, uint64_t down_ms, service_tim
 
 /* ---- What is true now ---- */
 
-/* Returns true if the instance has run for long enough. A planned move does not restart a proof. */
+/* Returns true if the instance has run for long enough to count as up. A planned move does not
+ * restart that time. */
 static bool has_lasted(const struct service_status *s, const struct service_observation *o,
                        service_time now)
 {
@@ -312,7 +320,8 @@ static bool has_lasted(const struct service_status *s, const struct service_obse
     return running_ms >= max_u64(o->settle_ms, needs_proof ? SERVICE_PROOF_MS : 0);
 }
 
-/* An instance that is restarted in place gets its allowance from that restart on. */
+/* Returns true if an instance has been starting for longer than it is allowed. For an instance that
+ * is restarted in place, the time counts from that restart. */
 static bool has_used_allowance(const struct service_status *s, const struct service_observation *o,
                                service_time now)
 {
@@ -367,7 +376,8 @@ static bool is_overdue(const struct service_status *s, const struct service_obse
     return service_is_down(s, now) && !(o->is_new_cluster && awaits_first_start(s));
 }
 
-/* Sets the clocks that follow the observation directly. */
+/* Updates the service's member, and the clocks that follow directly from the observation: since
+ * when no instance exists, and since when a sign of life is overdue. */
 static void note_presence(struct service_status *s, const struct service_observation *o,
                           service_time now)
 {
@@ -385,7 +395,8 @@ static void note_presence(struct service_status *s, const struct service_observa
     s->member = o->member;
 }
 
-/* Notes that an instance works. Any end that is reported later, but was before its start, is over. */
+/* Records that an instance of the service works. An end that is reported later, but happened before
+ * this instance started, will be ignored. */
 static void note_success(struct service_status *s, const struct service_observation *o,
                          service_time now)
 {
@@ -410,8 +421,9 @@ static void note_success(struct service_status *s, const struct service_observat
     s->has_run = true;
 }
 
-/* Takes the cause that the active instance reports. A check that fails within the allowance of a
- * start is no failure, so it explains an outage only until it passes. */
+/* Records the failure cause that the active instance reports while the service is down. A check
+ * that fails within the allowance for a start is no failure, so it explains the outage only until
+ * it passes. */
 static void take_cause(struct service_record *r, const struct service_observation *o,
                        service_time now)
 {
@@ -474,8 +486,9 @@ const struct service_failure *service_present_failure(const struct service_recor
     return f->cause.code && f->at + JITTER_MS >= r->status.at[SERVICE_WENT_DOWN] ? f : nullptr;
 }
 
-/* The time in which an instance proves itself is no part of the outage. After raftd's own move, a
- * slow service has twice its usual start-up time. */
+/* Returns how much of the outage counts towards SERVICE_CRITICAL_MS. The time for which a new
+ * instance has already run does not count. After a move that raftd made by itself, a slow service
+ * gets twice its usual start-up time. */
 uint64_t service_counted_ms(const struct service_status *s, service_time now)
 {
     const uint64_t age_ms = service_age_ms(s, SERVICE_COUNTS, now);

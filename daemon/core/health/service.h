@@ -14,7 +14,7 @@
 #include "base/instance.h"
 
 enum {
-    SERVICE_CRITICAL_MS = 10000, /* an outage without an excuse is critical after this time */
+    SERVICE_CRITICAL_MS = 10000, /* an unplanned outage is critical after this time */
     SERVICE_SETTLE_MS = 2000,    /* an instance without a check is up after it has run this long */
     SERVICE_PROOF_MS = 10000,    /* the same for any instance after two consecutive failures */
     /* All instances can be absent for a moment, for example after a restart of raftd. A service
@@ -34,13 +34,13 @@ enum service_state {
     SERVICE_RETIRED, /* no member knows the service, so no view shows it */
     SERVICE_UP,
     SERVICE_STOPPING,    /* it was up, and is stopping for a move */
-    SERVICE_STARTING,    /* for the first time or by order of an operator, within its allowance */
+    SERVICE_STARTING,    /* for the first time or on an admin command, within its allowance */
     SERVICE_MOVING,      /* it is starting after a move that raftd made by itself */
     SERVICE_MISSING,     /* it should run and no instance is active, but nothing has failed */
     SERVICE_DOWN,        /* it has failed or run out of time, and has not been up since */
     SERVICE_PROVING,     /* an instance runs after an outage, but has not run for long enough */
     SERVICE_UNCONFIRMED, /* its instance has not been heard from since a time without a leader */
-    SERVICE_STOPPED,     /* on all hosts */
+    SERVICE_STOPPED,     /* stopped on all hosts */
     SERVICE_PAUSED,
     SERVICE_STATES,
 };
@@ -48,7 +48,7 @@ enum service_state {
 enum service_clock { /* indexes of service_status.at. The numbers are in the peer protocol */
                      SERVICE_ENTERED, /* the present state began */
                      SERVICE_WENT_DOWN,
-                     SERVICE_COUNTS,  /* the outage lost its excuse, and began to count */
+                     SERVICE_COUNTS,  /* the outage began to count towards becoming critical */
                      SERVICE_RESUMED, /* the instance of SERVICE_PROVING began to run */
                      SERVICE_DOUBTED, /* since then, the instance has to show a sign of life */
                      SERVICE_LEFT,    /* the last instance disappeared from all hosts */
@@ -59,39 +59,39 @@ enum service_clock { /* indexes of service_status.at. The numbers are in the pee
 };
 
 struct service_failed_start {
-    uint32_t member;   /* 0: the entry is free */
-    uint64_t instance; /* that has waited there since the failure; 0: none was seen yet */
+    uint32_t member;   /* 0 if the entry is free */
+    uint64_t instance; /* the instance that has waited there since; 0 if none was seen yet */
 };
 
 /* The part of a record that depends on the past. The leader sends it to all members. */
 struct service_status {
     uint64_t key;                            /* services_key() */
-    char application[APPLICATION_NAME_SIZE]; /* "": it is a lock, or has no name */
+    char application[APPLICATION_NAME_SIZE]; /* "" for a lock or an unnamed application */
     enum service_state state;
     service_time at[SERVICE_CLOCKS]; /* or SERVICE_NEVER */
-    uint64_t end_serial;             /* of the last end that was counted */
-    uint32_t member;                 /* that has the active instance; 0: none */
-    uint32_t failures;               /* consecutive ones */
+    uint64_t end_serial;             /* serial of the last end that was counted */
+    uint32_t member;                 /* the member with the active instance; 0 if none */
+    uint32_t failures;               /* consecutive failures */
     uint32_t aborts;                 /* consecutive runs that were stopped before they were up */
-    uint32_t startup_ms;             /* of the last successful start */
-    uint32_t retry_ms;               /* the longest wait in its restart loop; 0: there is none */
-    bool has_run;                    /* it has been up at some time */
-    bool has_started;                /* the instance on `member` has started successfully */
-    bool lost_quorum;                /* the present outage began with the loss of the leader */
+    uint32_t startup_ms;             /* duration of the last successful start */
+    uint32_t retry_ms; /* the longest wait in its restart loop; 0 if there is no loop */
+    bool has_run;      /* it has been up at some time */
+    bool has_started;  /* the instance on `member` has started successfully */
+    bool lost_quorum;  /* the present outage began with the loss of the leader */
     struct service_failed_start failed_starts[SERVICE_STANDBYS_MAX];
 };
 
 struct service_standby {
     uint32_t member;
-    uint64_t instance; /* changes when the waiting instance is restarted; 0: not known */
+    uint64_t instance; /* changes when the waiting instance is restarted; 0 if unknown */
     bool is_repaired;  /* its member reports that an operator has restarted it */
     bool has_failed;   /* its member reports a failure. The record adds a failed start */
     char label[INSTANCE_LABEL_SIZE];
 };
 
 struct service_failure {
-    struct cause cause; /* without a code: no failure is known */
-    uint32_t member;    /* 0: not known */
+    struct cause cause; /* its code is 0 if no failure is known */
+    uint32_t member;    /* 0 if unknown */
     service_time at;
 };
 
@@ -102,9 +102,9 @@ struct service_record {
     struct service_failure last_failure;
     /* What keeps the service down in that poll, although no run has failed because of it. */
     struct service_failure obstacle;
-    service_time unfit_since; /* a host has been unable to take the lock since then; 0: none is */
+    service_time unfit_since; /* since when a host has been unable to take the lock; 0 if none is */
     service_time listed_at;   /* the last poll that found a critical outage */
-    char label[INSTANCE_LABEL_SIZE]; /* of the active instance */
+    char label[INSTANCE_LABEL_SIZE]; /* the label of the active instance */
     uint32_t standbys_count;
     struct service_standby standbys[SERVICE_STANDBYS_MAX];
 };
@@ -119,11 +119,11 @@ enum service_ending {
     SERVICE_END_OWN_MOVE, /* for a move that raftd made by itself */
 };
 
-struct service_end { /* of one run */
+struct service_end { /* the end of one run */
     enum service_ending how;
-    uint32_t member; /* 0: not known, or its host has failed and not the service */
-    uint32_t hosts;  /* on which the service can run */
-    uint64_t serial; /* grows with each end; 0: ends are told apart by their times */
+    uint32_t member; /* 0 if unknown, or if the host has failed and not the service */
+    uint32_t hosts;  /* number of hosts on which the service can run */
+    uint64_t serial; /* grows with each end; if 0, ends are distinguished by their times */
     uint64_t age_ms;
     uint64_t failing_ms; /* the service had not worked for this long before the end */
 };
@@ -141,10 +141,10 @@ enum service_phase {
 
 struct service_observation {
     enum service_phase phase;
-    uint32_t member;             /* of the active instance */
+    uint32_t member;             /* the member with the active instance */
     uint64_t running_ms;         /* the age of that instance */
     uint64_t failing_ms;         /* in SERVICE_PHASE_FAILS: it has not worked for this long */
-    uint64_t start_ms;           /* its allowance for a start; 0: not reported */
+    uint64_t start_ms;           /* its allowance for a start; 0 if not reported */
     uint64_t settle_ms;          /* it is up only when it has run for this long */
     struct instance_facts facts; /* as that instance reports them */
     bool has_check;
@@ -157,40 +157,46 @@ struct service_observation {
     struct service_standby standbys[SERVICE_STANDBYS_MAX];
 };
 
-/* Adds a standby. If there are too many, one that has not failed takes the last place. */
+/* Adds a standby to an observation. If the array is full, a standby that has not failed replaces
+ * the last one. */
 void service_add_standby(struct service_observation *o, struct service_standby standby);
 
 struct service_status service_new(uint64_t key, service_time now);
 
-/* Counts the end of a run. An adapter may report the same end in each poll. */
+/* Records the end of a run of the service. An end that was already counted is ignored, so an
+ * adapter may report it in each poll. */
 void service_note_end(struct service_status *s, const struct service_end *end, service_time now);
-/* Keeps the cause of a failure, unless the record has that of a later one. */
+/* Stores the cause of a service's failure, unless the record has the cause of a later failure. */
 void service_note_cause(struct service_record *r, const struct cause *cause, uint32_t member,
                         uint64_t age_ms, service_time now);
-/* Notes a hand-over of the leadership that raftd made by itself. */
+/* Records that the service is moving because of a leadership handover that raftd made by itself. */
 void service_note_own_move(struct service_status *s, service_time now);
-/* Notes a change of the leader that has stopped the service. There was no leader for `unled_ms`. */
+/* Records a change of leader that has stopped the service. There was no leader for `unled_ms`. */
 void service_note_election(struct service_status *s, uint64_t unled_ms, service_time now);
-/* Notes a time without a leader, which the instance may have survived. */
+/* Records a time of `unled_ms` without a leader, which the instance may have survived. The service
+ * is unconfirmed until the instance shows a sign of life. */
 void service_note_doubt(struct service_status *s, uint64_t unled_ms, service_time now);
-/* Continues an outage that is known from elsewhere, such as the history of the previous process. */
+/* Continues an outage of `down_ms` that is known from elsewhere, such as the history of the
+ * previous process. */
 void service_note_outage(struct service_status *s, uint64_t down_ms, service_time now);
-/* Advances the record by what is true now. Call it last in each poll. */
+/* Advances a service's record by an observation of its present state. Call it last in each poll. */
 void service_observe(struct service_record *r, const struct service_observation *o,
                      service_time now);
 
 /* ---- Output ---- */
 
 const char *service_state_word(enum service_state state);
-/* Returns the time since that clock was set, or 0 if it is not set. */
+/* Returns the time since the event that `clock` records, or 0 if that clock is not set. */
 uint64_t service_age_ms(const struct service_status *s, enum service_clock clock, service_time now);
-/* Returns true if the service is not up and has no excuse for that. */
+/* Returns true if the service is not up, and its state counts as an outage. A planned start, stop
+ * or pause does not. */
 bool service_is_in_outage(const struct service_status *s);
 /* Returns the most recent cause of the present outage: the obstacle, or else the last failure if it
- * belongs to that outage. NULL: none is known. */
+ * belongs to that outage. Returns NULL if none is known. */
 const struct service_failure *service_present_failure(const struct service_record *r);
 /* Returns how much of the outage counts towards SERVICE_CRITICAL_MS. */
 uint64_t service_counted_ms(const struct service_status *s, service_time now);
-bool service_is_down(const struct service_status *s, service_time now); /* the outage is critical */
+/* Returns true if the service's outage has lasted long enough to be critical. */
+bool service_is_down(const struct service_status *s, service_time now);
 
 #endif

@@ -50,13 +50,15 @@ struct service_record *services_add(struct service_table *t, uint64_t key, servi
     return &t->records[t->count++];
 }
 
-/* Returns how recent a table is. That of a leader wins over a copy of the same age. */
+/* Returns a value by which tables are compared for recency. A leader's table wins over a follower's
+ * copy of the same age. */
 static service_time recency(service_time polled_at, bool is_of_leader)
 {
     return polled_at + (is_of_leader ? 2 * POLL_SLACK_MS : 0);
 }
 
-/* A retired record is kept while it counts failures, because its unit may restart it much later. */
+/* Returns true if a record stays in the table after this poll. A retired record is kept while it
+ * has counted failures, because its unit may restart the service much later. */
 static bool is_kept(const struct service_table *t, const struct service_record *r, service_time now)
 {
     const struct service_status *s = &r->status;
@@ -94,7 +96,8 @@ static struct service_status shifted(struct service_status s, service_time by)
     return s;
 }
 
-/* If not all records fit, those with the lowest rank are sent. */
+/* Returns the priority of a record for sending. If not all records fit, those with the lowest value
+ * are sent. */
 static unsigned rank_of(const struct service_status *s)
 {
     return s->state == SERVICE_RETIRED ? 2 : s->state == SERVICE_UP;
@@ -130,8 +133,9 @@ static const struct sent_services *contents(const struct blob *sent)
     return (const struct sent_services *)(const void *)sent->data;
 }
 
-/* A restarted member begins with an empty table. Until the others have had time to report, that
- * table ranks below any that knows the past, however recent its last poll is. */
+/* Returns true if the table has existed for long enough to have a history. A restarted member
+ * begins with an empty table. Until the others have had time to report, that table ranks below any
+ * table with a history, however recent its last poll is. */
 static bool knows_past(const struct service_table *t, service_time now)
 {
     return t->term && now - t->began_at >= INHERIT_MS;
@@ -144,7 +148,7 @@ static bool sender_knows_past(const struct sent_services *from)
 
 void services_adopt(struct service_table *t, const struct blob *sent, service_time now)
 {
-    enum { RECORDS_MAX = 4096 }; /* far above what a poll observes. It limits only the sender */
+    enum { RECORDS_MAX = 4096 }; /* far above what a poll observes; limits only received records */
 
     if (!sent || (knows_past(t, now) && !sender_knows_past(contents(sent)))) {
         return;
@@ -169,7 +173,8 @@ bool services_may_be_inherited(const struct service_table *t, uint64_t term, ser
     return t->term < term || now < t->led_since + INHERIT_MS;
 }
 
-/* If the adopted table is of an earlier term, the next poll repeats the change of the leader on it. */
+/* Lets a new leader adopt a follower's service table that is better than its own. If the adopted
+ * table is from an earlier term, the next poll applies the change of leader to it again. */
 void services_inherit(struct service_table *t, const struct blob *sent, uint64_t term,
                       service_time now)
 {

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "core/health/service.h"
 
-enum { SERVICES_SENT_MAX = 128 }; /* those that are not up come first */
+enum { SERVICES_SENT_MAX = 128 }; /* services that are not up are sent first */
 
 enum service_kind { SERVICE_APPLICATION, SERVICE_LOCK };
 
@@ -21,7 +21,7 @@ struct service_table {
     uint32_t count, capacity;
     uint64_t polls; /* counts the polls that have advanced it */
     /* The last such poll, on this member or on the one from which the table was adopted: */
-    uint64_t term; /* 0: there was none */
+    uint64_t term; /* 0 if there was none */
     service_time polled_at;
     bool is_of_leader;
     service_time began_at; /* the table knows nothing of the time before this */
@@ -44,28 +44,34 @@ struct sent_services { /* the blob in a message. Its times count from the moment
 void services_done(struct service_table *t);
 
 uint64_t services_key(enum service_kind kind, struct cursor name);
-/* Returns the record that the views show for this service, or NULL if there is none. */
+/* Returns the record that the views show for this service, or NULL if there is none or it is
+ * retired. */
 const struct service_record *services_find(const struct service_table *t, enum service_kind kind,
                                            struct cursor name);
-struct service_record *services_get(struct service_table *t, uint64_t key); /* NULL: none */
+/* Returns the record with this key, even if it is retired, or NULL if there is none. */
+struct service_record *services_get(struct service_table *t, uint64_t key);
 struct service_record *services_add(struct service_table *t, uint64_t key, service_time now);
 
-/* Ends a poll under the leader of `term`. It removes the records that the poll has not observed. */
+/* Ends a poll under the leader of `term`, and removes the records that the poll has not
+ * observed. */
 void services_end_poll(struct service_table *t, uint64_t term, bool leads, service_time now);
 
-/* Returns one reference to the table as a struct sent_services, or NULL if it was never polled. */
+/* Returns a new blob with the table as a struct sent_services, or NULL if the table was never
+ * polled. */
 struct blob *services_send(const struct service_table *t, service_time now);
-/* Adopts the table of the leader, unless that has only just begun and `t` is older. `sent` may be
- * NULL. */
+/* Adopts the service table that the leader has sent, unless that table has only just been started
+ * and `t` has a longer history. `sent` may be NULL. */
 void services_adopt(struct service_table *t, const struct blob *sent, service_time now);
-/* Returns true if a follower of the leader of `term` should still send its table to that leader. */
+/* Returns true if a follower should still send its service table to the leader of `term`, which may
+ * continue from it. */
 bool services_may_be_inherited(const struct service_table *t, uint64_t term, service_time now);
-/* On the new leader of `term`: adopts a follower's table if that is the most recent one from the
- * time before the election, or if `t` has only just begun and that table is older. `sent` may be
- * NULL. */
+/* On the new leader of `term`, adopts a follower's service table if it is the most recent one from
+ * before the election, or if `t` has only just been started and the follower's table has a longer
+ * history. `sent` may be NULL. */
 void services_inherit(struct service_table *t, const struct blob *sent, uint64_t term,
                       service_time now);
-/* Returns how often a follower needs the leader's table, whatever the election timeout is. */
+/* Returns the interval at which a follower needs the leader's service table, regardless of the
+ * election timeout. */
 uint32_t services_refresh_ms(const struct service_table *t);
 
 #endif

@@ -15,7 +15,8 @@ static int fold_case(char c)
     return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
 }
 
-/* Unlike strcasecmp(), this does not depend on the locale, so all members agree. */
+/* Compares two site names, ignoring case. Unlike strcasecmp(), this does not depend on the locale,
+ * so all members agree. */
 bool sites_are_same(const char *a, const char *b)
 {
     while (*a && fold_case(*a) == fold_case(*b)) {
@@ -25,7 +26,7 @@ bool sites_are_same(const char *a, const char *b)
     return *a == *b;
 }
 
-/* Counts those of the first `end` voters that are at this site. */
+/* Returns how many of the first `end` voters are at this site. */
 static uint32_t voters_at(const struct sites *s, const char *site, uint32_t end)
 {
     uint32_t count = 0;

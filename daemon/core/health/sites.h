@@ -1,4 +1,4 @@
-/* sites.h - which sites a cluster cannot lose.
+/* sites.h - finds the sites (data centers) whose loss would end the quorum.
  *
  * Pure. Threads: any. Ownership: the names are borrowed. */
 #ifndef RAFTD_CORE_HEALTH_SITES_H
@@ -12,19 +12,23 @@ enum { SITES_VOTERS_MAX = 32 };
 
 struct sites {
     uint32_t count;
-    const char *of_voters[SITES_VOTERS_MAX]; /* "": that voter has none */
+    const char *of_voters[SITES_VOTERS_MAX]; /* the site of each voter; "" if it has none */
 };
 
-void sites_add(struct sites *s, const char *site); /* one more voter. NULL is as "" */
-bool sites_are_same(const char *a, const char *b); /* ignores the case of A to Z */
+/* Adds one voter at `site`. NULL or "" means that the voter has no site. */
+void sites_add(struct sites *s, const char *site);
+/* Returns true if two site names are equal, ignoring the case of A to Z. */
+bool sites_are_same(const char *a, const char *b);
 /* Returns true if the loss of some site would end the quorum, even if no other site is known. */
 bool sites_depend_on_one(const struct sites *s);
-/* Would the loss of this site end the quorum? A voter without a site outlasts that loss. False if no
- * voter is known to be at another site: such a cluster was not built to outlast one. */
+/* Returns true if the loss of this site would end the quorum. Voters without a site are assumed to
+ * survive. Returns false if no voter is known to be at another site, because such a cluster was not
+ * built to survive the loss of one. */
 bool sites_need(const struct sites *s, const char *site);
-/* The same for the site of that voter, but true only for the first voter of each site. */
+/* Like sites_need() for the site of the voter at this index, but true only for the first voter of
+ * each site. */
 bool sites_need_first(const struct sites *s, uint32_t voter);
-/* Appends "site a has 3 of the 5 voters, so its loss would end the quorum". */
+/* Appends a sentence such as "site a has 3 of the 5 voters, so its loss would end the quorum". */
 void sites_put_need(const struct sites *s, const char *site, struct buf *out);
 
 #endif
