@@ -4,7 +4,8 @@
 #include "core/native/once.h"
 #include "core/survey/look.h"
 
-/* The record of a job survives a reboot, so its times are on the wall clock. */
+/* Returns the time since the wall-clock time `at_ms`. A job's record survives a reboot, so its
+ * times are on the wall clock. */
 static uint64_t age_of(const struct look *l, uint64_t at_ms)
 {
     return l->in->wall_ms > at_ms ? l->in->wall_ms - at_ms : 0;
@@ -17,7 +18,7 @@ struct jobs {
 
 static bool find_of_job(void *arg, const struct run_record *r)
 {
-    enum { JOBS_MAX = 10000 }; /* a look has to be quick */
+    enum { JOBS_MAX = 10000 }; /* a scan has to be quick */
     struct jobs *jobs = arg;
     const struct look *l = jobs->look;
     const struct run_result result = run_result(node_state(l->node), r);

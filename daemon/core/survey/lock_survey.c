@@ -13,10 +13,10 @@
 struct reading {
     struct lock_hosts *hosts;
     uint32_t notes, members_count;
-    uint32_t members[2 * LOCK_HOSTS_MAX + 1]; /* those in the line, and those seen outside */
+    uint32_t members[2 * LOCK_HOSTS_MAX + 1]; /* those in the queue, and those seen outside */
 };
 
-/* False: the member is known already. */
+/* Adds a member to those seen for this lock. Returns false if it was seen already. */
 static bool add_member(struct reading *r, uint32_t member)
 {
     for (uint32_t i = 0; i < r->members_count; i++) {
@@ -60,8 +60,9 @@ static void add_differing(struct lock_hosts *h, struct lock_differing differing)
     }
 }
 
-/* Will this standby ask for the lock, and get it? raftctl does not ask while its check fails, or
- * after the check has failed there with the lock (mind_preference()). */
+/* Returns true if this standby will ask for the lock as the preferred host, and get it. raftctl
+ * does not ask while its check fails, or after the check has failed there with the lock
+ * (mind_preference()). */
 static bool takes_over(const struct note *n, uint32_t obstacles, const struct note *of_holder)
 {
     return (n->flags & (NOTE_PREFERRED | NOTE_DOUBTFUL | NOTE_TRIED)) == NOTE_PREFERRED &&
@@ -97,7 +98,8 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
     }
 }
 
-/* It is listed whatever else its member does. A host that has restarted has two such notes. */
+/* Lists a host that has lost the lock but cannot stop its work, whatever else its member does. It
+ * is listed only once, although a host that has restarted has two such status records. */
 static void add_leftover(struct reading *r, const struct note *n)
 {
     static const char stuck[] = "stuck";
@@ -113,7 +115,9 @@ static void add_leftover(struct reading *r, const struct note *n)
     add_unready(h, (struct lock_unready){stuck, n->member, 0, n->why, n->public_why});
 }
 
-/* A host that steps outside or returns has two leases for a moment, and each has a note. */
+/* Adds one status record to the facts about a lock's hosts. Returns false when enough were read.
+ * Each member counts once, because a host that leaves or rejoins the queue has two leases for a
+ * moment, each with a status record. */
 static bool read_note(void *reading, const struct note *n)
 {
     struct reading *r = reading;
@@ -173,7 +177,8 @@ static bool find_note(void *is_found, const struct note *n)
     return false;
 }
 
-/* Each status takes a survey, so it does not walk the line of a lock that has no note. */
+/* Returns the facts of one lock, and adds the work done to `steps`. Every status request scans all
+ * locks, so the queue is not walked if the lock has no status record. */
 static struct lock_facts facts_of(const struct search *s, struct cursor name,
                                   const struct lock_record *r, uint32_t *steps)
 {
@@ -226,7 +231,8 @@ static int by_name(struct cursor a, struct cursor b)
     return span_order(a.data, a.left, b.data, b.left);
 }
 
-/* Most locks come in the order of their names, so few have to make room. */
+/* Inserts a lock into the list, which is sorted by name. Most locks arrive in that order, so few
+ * entries have to move. */
 static void insert(struct lock_survey *all, const struct lock_facts *f)
 {
     uint32_t at = all->count++;
@@ -268,7 +274,7 @@ static bool add_paused_lock(void *search, const struct pause *p)
     const struct search *s = search;
 
     add_unless_logged(s, p->name);
-    return s->survey->count < LOCK_SURVEY_MAX - 1; /* the first note needs a place */
+    return s->survey->count < LOCK_SURVEY_MAX - 1; /* the first status record needs a slot */
 }
 
 static bool add_noted_lock(void *search, const struct note *n)

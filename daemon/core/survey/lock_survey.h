@@ -1,5 +1,5 @@
-/* lock_survey.h - how the locks and their hosts fare, from the history and the notes
- * (core/state/notes.h).
+/* lock_survey.h - collects the state of the locks and their hosts, from the lock history and the
+ * candidates' status records (core/state/notes.h).
  *
  * Threads: that of the state. Ownership: results borrow from the node until its state changes. */
 #ifndef RAFTD_CORE_SURVEY_LOCK_SURVEY_H
@@ -10,20 +10,20 @@
 #include "core/state/notes.h"
 
 enum {
-    LOCK_HOSTS_MAX = 32,          /* of one lock, so many notes and waiting contestants are read */
-    LOCK_UNREADY_MAX = 8,         /* of one lock */
-    LOCK_SURVEY_NOTES_MAX = 4000, /* are searched for locks that have no log in the history */
+    LOCK_HOSTS_MAX = 32,          /* status records and waiting candidates that are read per lock */
+    LOCK_UNREADY_MAX = 8,         /* per lock */
+    LOCK_SURVEY_NOTES_MAX = 4000, /* status records searched for locks without a log */
     LOCK_SURVEY_MAX = 2 * LOCK_HISTORY_NAMES,
 };
 
 struct lock_unready {
     const char *state; /* a word for programs */
     uint32_t member;
-    uint32_t place;                /* 1: it is next; 0: it is outside the line */
+    uint32_t place;                /* position in the queue: 1 is next, 0 is outside */
     struct cursor why, public_why; /* as in struct note */
 };
 
-struct lock_differing { /* it has other addresses or units than the holder */
+struct lock_differing { /* a candidate with other addresses or units than the holder */
     uint64_t lease;
     uint32_t member, place;
 };
@@ -31,19 +31,20 @@ struct lock_differing { /* it has other addresses or units than the holder */
 struct lock_hosts {
     struct state_line line;
     bool is_service, has_outsider;
-    bool has_leftover;   /* a host outside the line cannot stop its work */
-    bool lacks_standby;  /* only a held service can, and not in a pause */
-    uint32_t standbys;   /* waiting contestants that could take over */
-    uint32_t preferred;  /* the member of one of them that will ask for the lock; 0: none */
-    uint32_t steps;      /* what it took to read them */
-    struct cursor units; /* of the holder; without one, of the first host that names any */
+    bool has_leftover;   /* a host outside the queue cannot stop its work */
+    bool lacks_standby;  /* only set for a service that is held and not paused */
+    uint32_t standbys;   /* number of waiting candidates that could take over */
+    uint32_t preferred;  /* member of a standby that will ask for the lock; 0 if none */
+    uint32_t steps;      /* the amount of work that the reading took */
+    struct cursor units; /* the holder's units, or else those of the first host that names any */
     struct lock_standby {
         uint64_t lease;
         uint32_t member;
     } able[LOCK_HOSTS_MAX]; /* the standbys */
     uint32_t unready_count;
     struct lock_unready unready[LOCK_UNREADY_MAX];
-    struct lock_unready unfit; /* one that is out for another reason than a failed run, or zeros */
+    /* a host that is out for another reason than a failed run, or zeros */
+    struct lock_unready unfit;
     uint32_t differing_count;
     struct lock_differing differing[LOCK_UNREADY_MAX];
 };
@@ -53,29 +54,32 @@ void lock_hosts_read(const struct node *node, mono_ms now, struct cursor name,
 
 struct lock_facts {
     struct cursor name;
-    const struct lock_record *record; /* NULL: the lock has no log */
+    const struct lock_record *record; /* NULL if the lock has no log */
     uint64_t waiting, holders, failures;
     bool is_held, is_abandoned, is_flapping, is_stuck, is_paused, lacks_standby;
     bool has_leftover; /* as in struct lock_hosts */
     bool is_down;      /* as in struct lock_marks, or the outage of its service is critical */
     bool is_starting;  /* as in struct lock_marks, but not in a pause */
-    bool is_moving;    /* its holder is evicted, stops or starts */
-    bool is_blocked;   /* it is free, and a host waits outside the line */
+    bool is_moving;    /* its holder is evicted, stopping or starting */
+    bool is_blocked;   /* it is free, and a host waits outside the queue */
 };
 
-struct lock_survey { /* the locks that are held or were lately, have notes or are paused; by name */
+/* Locks that are or recently were held, have status records or are paused, sorted by name. */
+struct lock_survey {
     uint32_t count, steps;
     uint64_t abandoned, flapping, stuck, leftover, paused, no_standby;
     struct lock_facts locks[LOCK_SURVEY_MAX];
 };
 
-/* `now_ms` is the wall clock. */
+/* Collects the facts of all locks that the views show. `now_ms` is the wall clock. */
 void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
                       struct lock_survey *out);
-/* Adds those of the listed locks that the survey has left out. It borrows their names. */
+/* Adds the locks in `listed` that lock_survey_take() has left out. The result borrows their
+ * names. */
 void lock_survey_add_listed(const struct node *node, mono_ms now, uint64_t now_ms,
                             const struct application_list *listed, struct lock_survey *survey);
-/* The same for one lock, also if the survey would leave it out. It borrows `name`. */
+/* Returns the facts of one lock, even if lock_survey_take() would leave it out. The result borrows
+ * `name`. */
 struct lock_facts lock_survey_one(const struct node *node, mono_ms now, uint64_t now_ms,
                                   struct cursor name);
 

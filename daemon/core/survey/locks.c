@@ -1,5 +1,5 @@
 /* The adapter for locks. It feeds the records of their services from the replicated state and the
- * history of locks, and words the problems of locks. */
+ * history of locks, and writes the texts of the problems of locks. */
 #include <string.h>
 
 #include "base/minmax.h"
@@ -11,15 +11,15 @@
 struct lock { /* all that the adapter needs to know of one lock */
     const struct lock_facts *facts;
     struct lock_marks holder;
-    const struct state_lease *lease; /* of the holder; NULL: the lock is free */
-    struct instance_facts reported;  /* by the holder */
-    uint32_t flags;                  /* of the holder's note */
+    const struct state_lease *lease; /* the holder's lease; NULL if the lock is free */
+    struct instance_facts reported;  /* what the holder has reported */
+    uint32_t flags;                  /* flags of the holder's status record */
     bool is_listed;
     bool is_supervised; /* raftctl holds it, with a file, a check, a unit or an address */
     bool renews_often;  /* its holder renews four times in each TTL, as raftctl does */
-    uint64_t held_ms;   /* since the last change */
-    uint64_t silent_ms; /* of a supervised holder's member; 0: it answers */
-    const struct lock_change *end; /* of the last holder; NULL: none is known */
+    uint64_t held_ms;   /* time since the last change */
+    uint64_t silent_ms; /* how long a supervised holder's member is silent; 0 if it answers */
+    const struct lock_change *end; /* the end of the last holder; NULL if none is known */
 };
 
 static bool is_listed(const struct look *l, struct cursor name)
@@ -71,7 +71,7 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
 
 /* ---- The runs that have ended ---- */
 
-/* Returns true if this release followed a stop at once. If an operator stops all hosts, a waiting
+/* Returns true if this release directly followed a stop. If an operator stops all hosts, a waiting
  * raftctl becomes the holder for a moment, and releases the lock without having run its program. */
 static bool follows_stop(const struct lock *k, const struct lock_change *end)
 {
@@ -83,7 +83,10 @@ static bool follows_stop(const struct lock *k, const struct lock_change *end)
     return c->cause == LOCK_END_STOPPED && end->at_ms < c->at_ms + SERVICE_RESTART_MS;
 }
 
-/* The preferred member asks for the lock by itself. The program of a job ends by itself, too. */
+/* Returns how a run of the service ended, given the change that ended its holder. A move to the
+ * preferred member counts as raftd's own, because that member asks for the lock by itself. A
+ * release counts as an exit only for a service, because the program of a job also ends by
+ * itself. */
 static enum service_ending ending_of(const struct lock *k, const struct lock_change *c)
 {
     if (lock_verdict_is_failure(c)) {
@@ -98,7 +101,8 @@ static enum service_ending ending_of(const struct lock *k, const struct lock_cha
     return c->cause == LOCK_END_STOPPED ? SERVICE_END_STOPPED : SERVICE_END_ORDERED;
 }
 
-/* A holder whose lease has expired was last known to run one TTL before that. */
+/* Feeds the end of one holder into the service's status. A holder whose lease has expired was last
+ * known to run one TTL before that. */
 static void note_end(const struct look *l, const struct lock *k, const struct lock_change *c,
                      struct service_status *s)
 {
@@ -114,7 +118,8 @@ static void note_end(const struct look *l, const struct lock *k, const struct lo
     service_note_end(s, &end, look_time(l));
 }
 
-/* Reports the cause of the last holder that has failed. An etcd client gives none. */
+/* Feeds the cause of the last holder's failure into the service record. If the holder gave none, as
+ * with an etcd client, the cause is derived from how it left. */
 static void note_cause(const struct look *l, const struct lock *k, struct service_record *r)
 {
     const struct lock_change *c = k->end;
@@ -132,8 +137,9 @@ static void note_cause(const struct look *l, const struct lock *k, struct servic
     }
 }
 
-/* Reports the ends that the record has not counted, the oldest first. A new record gets only the
- * last end, and only if the lock is free or its direct successor has not been up yet. */
+/* Feeds the ends of holders that the service record has not counted into it, the oldest first. A
+ * new record gets only the last end, and only if the lock is free or the direct successor has not
+ * been up yet. */
 static void note_ends(const struct look *l, const struct lock *k, bool is_new,
                       struct service_status *s)
 {
@@ -167,8 +173,9 @@ static void note_ends(const struct look *l, const struct lock *k, bool is_new,
 /* The record on a follower can lack the renewals of this last period. */
 enum { RECORD_LAG_MS = SERVICE_REFRESH_MS + SURVEY_LOOK_MS };
 
-/* Notes the holder's last renewal, which only the leader knows. A time that no leader has updated
- * for longer than the lease could last is dropped, because a leader of 0.9.0 reports none. */
+/* Records the time of the holder's last renewal, which only the leader knows. A time that no leader
+ * has updated for longer than the lease could last is dropped, because a leader of 0.9.0 reports
+ * none. */
 static void note_renewal(const struct look *l, const struct lock *k, struct service_status *s)
 {
     const uint64_t age_ms = k->lease ? node_lease_renewed_ms_ago(l->node, k->lease) : UINT64_MAX;
@@ -182,10 +189,10 @@ static void note_renewal(const struct look *l, const struct lock *k, struct serv
     }
 }
 
-/* Returns for how long the holder has not renewed a lease that the present leader has inherited, or
- * 0 for any other lease, which expires in time. A new leader gives each lease its whole TTL again, so
- * a dead holder keeps the lock for longer. A renewal that the record lacks does no harm only if the
- * next one follows soon. */
+/* Returns how long the holder has not renewed a lease that the present leader has inherited.
+ * Returns 0 for any other lease, which expires in time. A new leader gives each lease its whole TTL
+ * again, so a dead holder keeps the lock for longer. The service record can lack recent renewals,
+ * so its time is used only for a holder that renews often. */
 static uint64_t idle_ms_of(const struct look *l, const struct lock *k,
                            const struct service_status *s)
 {
@@ -218,9 +225,10 @@ static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing
     return k->holder.is_starting ? SERVICE_PHASE_STARTS : SERVICE_PHASE_RUNS;
 }
 
-/* The first renewals under a new leader prove nothing, because they may have waited for that leader
- * while their client gave up. A holder without a check may not even know that it holds the lock. If
- * its member was silent, it may have died while it waited, and only its TTL shows that. */
+/* Fills in the observation of a service from the state of its lock's holder. The first renewals
+ * under a new leader prove nothing, because they may have waited for that leader while their client
+ * gave up. A holder without a check may not even know that it holds the lock. If its member was
+ * silent, it may have died while it waited, and only its TTL shows that. */
 static void observe_holder(const struct look *l, const struct lock *k,
                            const struct service_status *s, struct service_observation *o)
 {
@@ -251,7 +259,8 @@ static void observe_holder(const struct look *l, const struct lock *k,
     o->survives_ms = ttl_ms + (is_renewed ? l->leader_ms : 0);
 }
 
-/* A free lock is missing its service if it is listed, or if a failure keeps the hosts away. */
+/* Returns the service phase of a free lock. The service counts as missing if the lock is listed in
+ * [cluster] locks, or if a failure keeps the hosts away. */
 static enum service_phase phase_of_free(const struct lock *k, const struct lock_hosts *hosts)
 {
     bool is_wanted = k->is_listed || (k->end && lock_verdict_is_failure(k->end));
@@ -265,8 +274,10 @@ static enum service_phase phase_of_free(const struct lock *k, const struct lock_
     return is_wanted ? SERVICE_PHASE_MISSING : SERVICE_PHASE_GONE;
 }
 
-/* A raftctl that survives a failure reports it until it is restarted, and takes a new lease whenever
- * it rejoins the queue. Any other raftctl keeps its lease for as long as it waits. */
+/* Describes a waiting candidate as a standby of the service, with an id that changes when it is
+ * restarted. A raftctl that survives a failure reports that failure until it is restarted, and
+ * takes a new lease whenever it rejoins the queue. Any other raftctl keeps its lease for as long as
+ * it waits. */
 static struct service_standby standby_of(const struct look *l, const struct lock *k,
                                          struct lock_standby standby)
 {
@@ -283,7 +294,8 @@ static struct service_standby standby_of(const struct look *l, const struct lock
     return found;
 }
 
-/* A pause excuses a service, unless it is listed and known not to run. */
+/* Returns the present observation of a lock's service. A paused lock does not count as an outage,
+ * unless it is listed and its service is known not to run. */
 static struct service_observation observe(const struct look *l, const struct lock *k,
                                           const struct service_status *s)
 {
@@ -315,8 +327,8 @@ static struct lock_unready unfit_host(const struct look *l, const struct lock *k
     return hosts.unfit;
 }
 
-/* Makes the reason of such a host the cause of the outage while each host is out, unless a run has
- * failed since that reason appeared. */
+/* While all hosts are out of the queue, records the reason of a host that cannot take the lock as
+ * the cause of the outage, unless a run has failed since that reason appeared. */
 static void note_unfit_host(const struct look *l, const struct lock *k, struct service_record *r)
 {
     const struct service_failure *failure = service_present_failure(r);
@@ -362,7 +374,7 @@ static struct service_record *advance(const struct look *l, const struct lock *k
 
 /* ---- The problems ---- */
 
-/* Says why a holder does not count as up. */
+/* Returns a phrase that says why the holder of a lock does not count as up. */
 static const char *holder_text(const struct lock *k, const struct service_status *s)
 {
     return k->silent_ms ? "does not answer, and keeps the lock until its lease expires"
@@ -468,8 +480,9 @@ static void add_if(const struct look *l, bool is_true, enum problem_code code, s
     }
 }
 
-/* A free lock has no holder whose note could tell a service from a job, so the history decides
- * then. A lock that has a record keeps it until its outage is over. */
+/* Returns true if the lock is treated as a service and not as a job. A free lock has no holder
+ * whose status record could distinguish the two, so the history decides then. A lock that has a
+ * service record keeps it until its outage is over. */
 static bool is_service(const struct look *l, const struct lock *k, uint64_t key)
 {
     const struct service_record *r = services_get(l->services, key);

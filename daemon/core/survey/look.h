@@ -1,5 +1,5 @@
-/* look.h - one look at a node, for the files of this directory only. Each of them adds one family of
- * problems. */
+/* look.h - the context of one problem scan, for the files of this directory only. Each of them adds
+ * one family of problems. */
 #ifndef RAFTD_CORE_SURVEY_LOOK_H
 #define RAFTD_CORE_SURVEY_LOOK_H
 
@@ -16,15 +16,15 @@ struct look {
     uint64_t leader_ms; /* the age of this leadership */
     struct service_table *services;
     /* Since the records were last advanced: */
-    bool is_first;          /* they never were, and the leader is new */
-    bool follows_election;  /* a leader was replaced without a hand-over, or was long missing */
+    bool is_first;          /* the records were never advanced, and the leader is new */
+    bool follows_election;  /* a leader was replaced without a handover, or was long missing */
     bool follows_hand_over; /* a leader has handed over */
     uint64_t unled_ms;      /* there may have been no leader for this long */
     struct problem_list *list;
     struct survey_result *out;
 };
 
-/* Returns NULL if there is no such member. */
+/* Returns the health of the member with this id, or NULL if there is no such member. */
 static inline const struct node_member_health *look_member(const struct look *l, raft_id id)
 {
     for (uint32_t i = 0; i < l->members->count; i++) {
@@ -53,25 +53,28 @@ static inline service_time look_time(const struct look *l)
 
 enum { OUTAGE_NEW_LEADER_MS = 3000 }; /* each member has seen the report of a new leader by then */
 
-/* These two enclose a poll. The first fills in what has happened to the leadership. */
+/* These two functions begin and end a scan of the services. The first fills in what has happened to
+ * the leadership since the last scan. */
 void services_begin_look(struct look *l);
 void services_end_look(const struct look *l);
 /* Returns true if a service that was seen in this poll is on its way up, and has not failed. */
 bool services_any_starts(const struct look *l);
-/* Returns for how long this member had lacked a usable leader, if it did so at the last poll. */
+/* Returns how long this member had lacked a usable leader at the last poll, or 0 if it had one. */
 uint64_t outage_unled_ms(const struct look *l);
-/* Finds or adds the record of a service that this poll observes. */
+/* Returns the record of a service, adding it if needed, and marks it as observed in this poll. */
 struct service_record *services_open(const struct look *l, uint64_t key);
-/* Returns the draft with the times and the cause of the service's outage, or of its stop. */
+/* Returns `draft`, completed with the times and the cause of the service's outage or stop. */
 struct problem_draft services_draft(const struct look *l, const struct service_record *r,
                                     struct problem_draft draft);
-/* Without a leader's report: adds the problem if the service was down when there was one. */
+/* While there is no leader's report, adds the problem of a service that was down according to the
+ * last report. */
 void services_recall(const struct look *l, uint64_t key, struct problem_draft draft);
-/* Puts the last failure of the service into the history, unless a listed outage stands for it. */
+/* Adds the last failure of the service to the history of problems, unless a listed outage already
+ * covers it. */
 void services_note_failure(const struct look *l, struct service_record *r,
                            const struct problem_draft *draft);
-/* Adds the warning of the draft if the service has failed on each standby, or if it has no standby
- * although it needs one. */
+/* Adds the warning in `draft` if the service has failed on each standby, or if it has no standby
+ * although `needs_one` is set. */
 void services_check_standbys(const struct look *l, const struct service_record *r,
                              struct problem_draft draft, bool needs_one);
 
@@ -87,11 +90,15 @@ void quorum_find(const struct look *l);
  * would remove that voter. `members` has an element for each member, in the order of the poll. */
 void quorum_advise_on_silence(const struct look *l, struct health_member *members);
 
-/* These two fill in the context of the list, before any problem is added. */
+/* These two functions fill in the context of the problem list, for planned work and for a lost
+ * quorum. Call them before any problem is added. */
 void planned_begin_look(const struct look *l);
 void quorum_loss_begin_look(const struct look *l);
-/* Returns true if a lost quorum has returned so recently that the election is a part of its loss. */
+/* Returns true if a lost quorum has returned so recently that the pending election still counts as
+ * part of the loss. */
 bool quorum_loss_awaits_election(const struct look *l);
-void quorum_loss_find(const struct look *l); /* after the problems of the services */
+/* Tracks a lost quorum, and keeps no_quorum listed until the services have restarted. Call it after
+ * the problems of the services were added. */
+void quorum_loss_find(const struct look *l);
 
 #endif

@@ -5,7 +5,8 @@
 #include "core/raft/membership.h"
 #include "core/survey/look.h"
 
-/* Does this node hand over, or wait for claims of the previous leader? Then `reason` says so. */
+/* Returns true if this node is handing over, or waits for the claims of the previous leader to end.
+ * The node's `reason` then says so. */
 static bool leadership_moves(const struct look *l)
 {
     const struct node_public *p = &l->public;
@@ -14,8 +15,9 @@ static bool leadership_moves(const struct look *l)
            (p->state == NODE_LEADER && p->leader == l->self && !p->is_leader);
 }
 
-/* It is no fault that a learner catches up. A report that is older than the membership may be about
- * a voter that was still a learner. */
+/* Returns a phrase such as "is far behind" for a voter that lags, or NULL. A learner that catches
+ * up is no fault. A report that is older than the membership is ignored, because the voter may
+ * still have been a learner then. */
 static const char *lag_text(const struct look *l, const struct node_member_health *m)
 {
     static const char *const texts[RAFT_ABILITY_COUNT] = {
@@ -27,7 +29,8 @@ static const char *lag_text(const struct look *l, const struct node_member_healt
     return m->role == RAFT_VOTER && !is_outdated ? texts[m->ability] : NULL;
 }
 
-/* NULL: there is none. */
+/* Returns a phrase that describes the TLS fault of a member that answers, or NULL if it has
+ * none. */
 static const char *tls_fault_text(const struct node *node, const struct node_member_health *m)
 {
     static const char *const texts[PEER_TLS_FAULTS] = {
@@ -39,7 +42,8 @@ static const char *tls_fault_text(const struct node *node, const struct node_mem
     return m->answers ? texts[node_member_tls(node, m->id).fault] : NULL;
 }
 
-/* Each such voter is lost as soon as its links break. */
+/* Returns the number of otherwise healthy voters with a TLS fault. Each such voter is lost as soon
+ * as its links break. */
 static uint32_t voters_with_tls_fault(const struct node *node, const struct node_health *now)
 {
     uint32_t count = 0;
@@ -60,7 +64,8 @@ static uint32_t lacks_of(const struct node_health *now, const struct mesh *mesh,
     return lacks;
 }
 
-/* A member with lost or damaged files reports a stalled disk, so that no member counts on it. */
+/* Returns true if lost or damaged files explain a member's stalled disk. Such a member reports a
+ * stalled disk so that no other member counts on it. */
 static bool has_bad_files(const struct node *node, raft_id id, enum peer_disk disk)
 {
     return disk == PEER_DISK_STALLED && (node_has_finding(node, id, PROBLEM_FILES_LOST) ||
@@ -143,8 +148,9 @@ void members_facts(const struct look *l, struct health_member *members, struct h
     }
 }
 
-/* A difference does not change the verdict: a script that changes a setting on one member after
- * the other waits for `health` in between. */
+/* Adds a problem if settings that must be the same differ between members. The problem does not
+ * degrade the cluster, because a script that changes a setting on one member after the other waits
+ * for `health` in between. */
 static void find_differences(const struct look *l)
 {
     struct health_settings members[RAFT_MEMBERS_MAX];
@@ -189,8 +195,9 @@ static bool has_fresh_certificate(const struct look *l, raft_id id)
     return tls.valid_until && !certificate_is_due(dates, (int64_t)(l->in->wall_ms / 1000));
 }
 
-/* Without a leader's report, the findings of the other members may be outdated. So is the missing
- * lease of a member that no longer leads. That leader itself lists no_leader. */
+/* Returns true if a member's finding belongs in the list of problems. Without a leader's report,
+ * the findings of other members may be outdated. So is the missing lease of a member that no longer
+ * leads, which itself lists no_leader. */
 static bool is_listed(const struct look *l, const struct peer_finding *f)
 {
     if (f->code == PROBLEM_NO_CLAIM) {

@@ -12,14 +12,16 @@ enum {
     SETUP_MS = 5 * 60 * 1000, /* for the first start of the services of a new cluster */
 };
 
-/* Returns the key of an onset that is not a problem. Members of different releases compare it. */
+/* Returns the key for the start time of a condition that is not a problem. Members of different
+ * releases compare these keys. */
 static uint64_t key_of(const char *condition, raft_id member)
 {
     return hash64(member, condition, strlen(condition));
 }
 
-/* A follower learns that the permit was returned before it learns that the member is undrained. So a
- * maintenance lasts until the leader's report is newer than its end. */
+/* Returns the member that is in maintenance, or 0. A follower learns that the permit was returned
+ * before it learns that the member is undrained, so a maintenance lasts until the leader's report
+ * is newer than its end. */
 static raft_id find_maintained(const struct look *l)
 {
     struct survey_planned *planned = &l->survey->planned;
@@ -48,7 +50,8 @@ static void note_maintenance(const struct look *l, struct problem_context *out)
     }
 }
 
-/* The founders know when the cluster began. Members that join or restart learn it from the leader. */
+/* Returns true if the cluster was formed less than SETUP_MS ago. The founders know when it began,
+ * and members that join or restart learn that from the leader. */
 static bool is_new_cluster(const struct look *l)
 {
     struct survey_planned *planned = &l->survey->planned;

@@ -140,8 +140,10 @@ static void find_learners(const struct look *l)
     }
 }
 
-/* A swap stores nothing of its own. It leaves a learner with `auto_promote`, which was added before that
- * entry, beside one without. A new member that is catching up is no problem. */
+/* Adds a problem for each learner that should have replaced a voter, but does not vote yet. Such a
+ * swap stores nothing of its own. It leaves a learner with `auto_promote` that was added before the
+ * current membership entry, beside a learner without. A new member that is catching up is no
+ * problem. */
 static void find_promotions(const struct look *l)
 {
     const struct raft_membership *all = raft_membership(node_raft(l->node));

@@ -1,8 +1,8 @@
 /* Keeps a lost quorum one critical problem, from the loss until its consequences are over.
  *
  * When the quorum returns, the voters have to elect a leader, and the services have to start again.
- * Meanwhile `no_quorum` stays listed, and problem_add() lists those services as its consequences. The
- * members that were down learn of the loss through an onset. */
+ * Meanwhile `no_quorum` stays listed, and problem_add() lists those services as its consequences.
+ * The members that were down learn of the loss through its start time, which the leader sends. */
 #include "core/survey/look.h"
 
 /* A service that is still down so long after the election is a critical problem of its own. The time
@@ -42,7 +42,7 @@ void quorum_loss_begin_look(const struct look *l)
         loss->elected_at && l->in->now < loss->elected_at + RECOVERY_MS;
 }
 
-/* Remembers that the quorum is missing, if that has become critical. */
+/* Records that the quorum is missing, once that problem has become critical. */
 static void note_loss(const struct look *l)
 {
     const bool is_missing = l->members->tally.able < l->members->need;
@@ -55,7 +55,8 @@ static void note_loss(const struct look *l)
     }
 }
 
-/* Appends the services that are listed as consequences. Returns their number. */
+/* Appends the names of the services that are listed as consequences of a lost quorum. Returns their
+ * number. */
 static uint32_t put_consequences(const struct problem_list *list, struct buf *out)
 {
     uint32_t count = 0;

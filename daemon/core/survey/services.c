@@ -10,8 +10,8 @@ enum { STANDBY_MEMORY_MS = 24 * 3600 * 1000 };
 
 /* ---- The leadership ---- */
 
-/* Returns the key of the start time of a leadership. The term 0 stands for the time without a
- * leader, which core/health notes. */
+/* Returns the key for the start time of the leadership in `term`. Term 0 stands for the time
+ * without a leader, which core/health records. */
 static uint64_t key_of_term(raft_term term)
 {
     return problem_key(PROBLEM_NO_LEADER, problem_subject(nullptr), 0) + term;
@@ -25,8 +25,9 @@ uint64_t outage_unled_ms(const struct look *l)
     return age_ms;
 }
 
-/* Finds what has happened to the leadership since the records were last advanced. A follower that
- * was cut off has missed nothing under an established leader, because the cluster has worked. */
+/* Fills in what has happened to the leadership since the service records were last advanced. A
+ * follower that was cut off has missed nothing under an established leader, because the cluster has
+ * kept working. */
 static void find_change(struct look *l)
 {
     const struct service_table *t = l->services;
@@ -39,7 +40,7 @@ static void find_change(struct look *l)
     }
     l->is_first = !t->term;
     l->unled_ms = is_new_term || (leads && l->survey->was_partial) ? gap_ms : 0;
-    /* If a poll and a term were missed, an election has preceded the last hand-over. */
+    /* If a poll and a term were missed, an election has preceded the last handover. */
     const bool has_missed_term = l->public.term > t->term + 1 && l->unled_ms > SURVEY_LOOK_MS;
     l->follows_election =
         t->term && (l->unled_ms > SERVICE_SETTLE_MS + SURVEY_LOOK_MS || has_missed_term ||
@@ -63,8 +64,9 @@ void survey_resume(struct survey *survey, const struct past_problems *past)
     }
 }
 
-/* Forgets these outages unless this node is the first leader that it knows, because the cluster may
- * have worked without it. A service that stays away for long was stopped on purpose. */
+/* Forgets the outages inherited from the previous process, unless this node is the first leader
+ * that it has seen, because the cluster may have worked without it. They also expire after
+ * SERVICE_START_MS, because a service that stays away that long was stopped on purpose. */
 static void expire_resumed(const struct look *l)
 {
     const bool is_elected = l->members->by == l->self && !node_was_handed_over(l->node);
@@ -74,8 +76,9 @@ static void expire_resumed(const struct look *l)
     }
 }
 
-/* Continues the outage of a new record, if the previous process or a leader of 0.9.0 knows one.
- * That leader sends no records, but the start times of an outage under `key` and `~key`. */
+/* Continues an outage in a new service record, if the previous process or a leader of 0.9.0 knows
+ * of one. Such a leader sends no records, but the start times of an outage under `key` and
+ * `~key`. */
 static void resume(const struct look *l, struct service_status *s)
 {
     uint64_t age_ms;
@@ -205,7 +208,8 @@ void services_note_failure(const struct look *l, struct service_record *r,
                               SERVICE_CRITICAL_MS + outage_ms, is_down);
 }
 
-/* Returns true if this member's lack of a leader is critical, so that it stands for all services. */
+/* Returns true if this member's lack of a leader is listed as critical, so that this problem covers
+ * all services. */
 static bool lacks_leader_critically(const struct problem_list *list)
 {
     PROBLEM_EACH (p, list) {
@@ -249,7 +253,9 @@ void services_recall(const struct look *l, uint64_t key, struct problem_draft dr
     }
 }
 
-/* The memory of a lost standby ends after a day, because the operator may have meant it. */
+/* Adds the warning that a service has no standby, if it needs one or the warning is already open. A
+ * warning about a lost standby that is not needed ends after a day, because the operator may have
+ * removed it on purpose. */
 static void warn_of_no_standby(const struct look *l, const struct problem_draft *draft,
                                bool needs_one)
 {

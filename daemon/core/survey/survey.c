@@ -2,15 +2,17 @@
 
 #include "core/survey/look.h"
 
-/* Each adds one family of problems. Among equally bad problems, the list keeps this order. */
+/* Each function adds one family of problems. Among equally bad problems, the list keeps this
+ * order. */
 static void (*const families[])(const struct look *l) = {applications_find, locks_find,
                                                          members_find, quorum_find, jobs_find};
 
-struct sentences { /* that the facts borrow */
+struct sentences { /* texts that the health facts borrow */
     struct buf reason, quota, advice, services;
 };
 
-/* Splits the node's reason into the problems that it names, and adds what the facts lack. */
+/* Fills in the texts of the health facts. It splits the node's reason into the problems that it
+ * names, and adds the texts on the quota, the advice and the affected services. */
 static void add_sentences(const struct look *l, struct sentences *s, struct health_facts *facts)
 {
     const char *rest = l->public.reason + l->public.two_clusters_at;
@@ -57,8 +59,8 @@ static void judge(const struct look *l, struct buf *line)
     buf_done(&sentences.services);
 }
 
-/* Tells the followers that their leader has had no lease for a while. They hear that leader, so they
- * would find nothing wrong. */
+/* Raises the finding no_claim if this leader has had no lease for a while. The followers need that
+ * finding, because they hear the leader and would find nothing wrong themselves. */
 static void note_lease(struct survey *survey, struct node *node, const struct look *l)
 {
     enum { PATIENCE_MS = 3000 }; /* a new leader needs a commit first */

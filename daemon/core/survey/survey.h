@@ -1,8 +1,8 @@
-/* survey.h - makes the list of problems (core/health/problem.h) and the verdict from what a node
- * knows. The daemon and the simulator run the same code.
+/* survey.h - the problem scan: makes the list of problems (core/health/problem.h) and the overall
+ * health from what a node knows. The daemon and the simulator run the same code.
  *
- * Pure. Threads: that of the node. Ownership: the input is borrowed for the call. All zeros is a new
- * `struct survey`, which is kept for as long as the node. */
+ * Pure. Threads: that of the node. Ownership: the input is borrowed for the call. All zeros is a
+ * new `struct survey`, which is kept for as long as the node. */
 #ifndef RAFTD_CORE_SURVEY_SURVEY_H
 #define RAFTD_CORE_SURVEY_SURVEY_H
 
@@ -12,32 +12,32 @@
 #include "core/node/node.h"
 #include "core/survey/lock_survey.h"
 
-enum { SURVEY_LOOK_MS = 500 }; /* the caller looks at least this often */
+enum { SURVEY_LOOK_MS = 500 }; /* the caller scans at least this often */
 
-struct survey_planned {      /* planned.c */
-    raft_id maintained;      /* at the last look; 0: no member was in maintenance */
-    mono_ms permit_ended_at; /* the first look without a permit; 0: there is one */
+struct survey_planned {      /* the state of planned.c */
+    raft_id maintained;      /* the member in maintenance at the last scan; 0 if none */
+    mono_ms permit_ended_at; /* the first scan without a permit; 0 while there is one */
     bool has_seen_formation;
-    raft_index membership; /* at the last look */
+    raft_index membership; /* index of the membership at the last scan */
     mono_ms membership_seen_at;
 };
 
-struct survey_quorum_loss { /* quorum_loss.c */
-    mono_ms missed_at;      /* the last look without a quorum; 0: there has been a leader since */
-    mono_ms elected_at;     /* the first leader after the loss; 0: no loss is remembered */
+struct survey_quorum_loss { /* the state of quorum_loss.c */
+    mono_ms missed_at;      /* the last scan without a quorum; 0 if there has been a leader since */
+    mono_ms elected_at;     /* the first election after the loss; 0 if no loss is remembered */
 };
 
 struct survey {
     struct survey_planned planned;
     struct survey_quorum_loss quorum_loss;
-    struct problem_overflow overflow; /* of the last look */
+    struct problem_overflow overflow; /* from the last scan */
     struct resumed_outage {
-        uint64_t key;      /* problem_key(); 0: the place is free */
+        uint64_t key;      /* problem_key(); 0 if the slot is free */
         uint64_t since_ms; /* wall clock */
     } resumed[PROBLEMS_MAX];
     bool has_polled;        /* some poll has had a report from a leader */
     bool was_partial;       /* the last poll had no report from a leader */
-    mono_ms unleased_since; /* this node has led without a lease since then; 0: it does not */
+    mono_ms unleased_since; /* since when this node has led without a lease; else 0 */
 };
 
 struct survey_input {
@@ -45,7 +45,7 @@ struct survey_input {
     uint64_t wall_ms;
     bool hides_locks;                      /* as in struct problem_list */
     const struct application_list *listed; /* [cluster] locks; may be NULL */
-    const struct lock_survey *locks;       /* lock_survey_take() */
+    const struct lock_survey *locks;       /* from lock_survey_take() */
     struct past_problems
         *failures; /* gets each failure of a service that no outage covers; may be NULL */
     enum peer_disk disk;
@@ -64,15 +64,17 @@ struct survey_result {
     struct node_health members;
     uint32_t unlinked;                                        /* as in struct health_facts */
     bool is_unsettled;                                        /* as in struct node_links */
-    char differences[HEALTH_SETTINGS][PROBLEM_TEXT_SIZE / 2]; /* "": all members agree */
+    char differences[HEALTH_SETTINGS][PROBLEM_TEXT_SIZE / 2]; /* "" if all members agree */
     uint64_t applications_down; /* a bit for each column of node_applications() that is down */
 };
 
-/* Takes the outages that still lasted when this node's previous process ended. Call it before the
- * first look. If all members were down, each outage goes on until its service is up. */
+/* Takes over the critical outages that still lasted when this node's previous process ended. Call
+ * it before the first scan. If all members were down, each outage continues until its service is
+ * up. */
 void survey_resume(struct survey *survey, const struct past_problems *past);
 
-/* Looks at the node, and appends the line of the verdict. The node notes the onsets. */
+/* Scans the node for problems, fills in `out`, and appends the health summary to `line`. The start
+ * times of the problems are recorded in the node. */
 void survey_look(struct survey *survey, struct node *node, const struct survey_input *in,
                  struct survey_result *out, struct buf *line);
 
