@@ -21,7 +21,7 @@ void address_book_done(struct address_book *book)
     *book = (struct address_book){0};
 }
 
-/* The index of the row, or the number of rows. */
+/* Returns the index of the row for `name`, or the number of rows if there is none. */
 static uint32_t find(const struct address_book *book, const struct host_port *name)
 {
     uint32_t i = 0;
@@ -97,7 +97,8 @@ void address_book_encode(const struct address_book *book, struct buf *out)
     buf_done(&text);
 }
 
-/* Leaves out an address whose interface has gone, as in fe80::1%eth1. */
+/* Parses one line of the encoded book and adds its row. An address whose interface no longer
+ * exists, as in fe80::1%eth1, is left out. */
 static void take_line(struct address_book *book, char *line)
 {
     struct address_list list = {0};

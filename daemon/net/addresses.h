@@ -28,8 +28,8 @@ bool ip_address_same(const union ip_address *a, const union ip_address *b);
 bool address_list_has(const struct address_list *list, const union ip_address *a);
 /* Appends the address, unless the list has it already or is full. */
 void address_list_add(struct address_list *list, const union ip_address *a);
-/* Asks the resolver of the system, which blocks unless `flags` has AI_NUMERICHOST. 0, or an error of
- * getaddrinfo(). */
+/* Resolves `host` with the system's resolver, and appends its addresses to the list. Blocks unless
+ * `flags` has AI_NUMERICHOST. Returns 0, or an error of getaddrinfo(). */
 int address_list_look_up(struct address_list *list, const char *host, uint16_t port, int flags);
 
 #endif

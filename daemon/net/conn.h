@@ -37,11 +37,12 @@
 enum {
     CONN_BUFFER_SIZE = 64 * 1024,
     CONN_READ_BUDGET = 1024 * 1024,
-    CONN_WRITE_BUDGET = 1024 * 1024, /* with TLS: encryption takes time of the loop */
+    CONN_WRITE_BUDGET = 1024 * 1024, /* with TLS, because encryption takes the loop's time */
     CONN_DRAIN_MS = 1000,            /* time to deliver what is queued */
     CONN_DRAINING_MAX = 64,
     CONN_FRAME_MS = 30000, /* time to complete a frame that was begun, also one of 8 MiB */
-    /* the same with TLS: a peer that speaks it sends long frames in parts of 16 KiB */
+    /* The same limit with TLS. It is shorter, because such a peer sends long frames in parts of 16
+     * KiB. */
     CONN_TLS_FRAME_MS = 10000,
     CONN_SHAKES_MAX = 4, /* 4 x 6 ms of the loop's time with an RSA key of 4096 bits */
     CONN_WHY_SIZE = TLS_WHY_SIZE,
@@ -49,12 +50,13 @@ enum {
 
 struct conn_ops {
     void (*connected)(void *arg); /* for dialled connections, after the TLS handshake */
-    /* One decoded message. The callee takes over what it owns, and may close or drain the
-     * connection. */
+    /* Delivers one decoded message. The callee takes ownership of its contents, and may close or
+     * drain the connection. */
     void (*message)(void *arg, struct peer_msg *msg);
-    /* The connection is closed. code: -RD_EPROTOCOL or -RD_ETOO_LARGE for invalid bytes,
-     * -ETIMEDOUT when a deadline passed, -ECONNRESET when the peer closed, other -errno, or
-     * -RD_ETLS. With -RD_ETLS, `why` says what the peer did, as a phrase that follows its name. */
+    /* Reports that the connection has failed and is closed. `code` is -RD_EPROTOCOL or
+     * -RD_ETOO_LARGE for invalid bytes, -ETIMEDOUT when a deadline passed, -ECONNRESET when the
+     * peer closed, another -errno, or -RD_ETLS. With -RD_ETLS, `why` says what the peer did, as a
+     * phrase that follows its name. */
     void (*failed)(void *arg, int code, const char *why);
 };
 
@@ -71,7 +73,7 @@ struct conn {
     bool is_full;    /* the socket did not take everything the last time */
     bool is_waiting; /* SHAKING: waits for a step of its handshake */
     struct event readable, writable, deadline;
-    struct event paced; /* more of the bulk lane may be written now */
+    struct event paced; /* fires when more of the bulk lane may be written */
     struct pace pace;
     const char *deadline_why;
     bool has_deadline; /* set by the owner */
@@ -84,12 +86,12 @@ struct conn {
     struct tls *tls;   /* NULL: plain */
     struct buf record; /* with TLS: bytes from the queue that have to be written next */
     size_t record_at;
-    uint32_t era; /* env->era when it began */
+    uint32_t era; /* env->era when the connection began */
     bool is_dialled;
     bool has_begun;              /* the TCP connection exists, or has existed */
     bool speaks_plain;           /* the handshake has shown that the peer has no TLS */
-    bool is_foreign;             /* a raftd has dialled whose TLS does not fit ours */
-    struct peer_signs signs;     /* of a failed handshake */
+    bool is_foreign;             /* the peer is a raftd whose TLS settings do not match ours */
+    struct peer_signs signs;     /* what a failed handshake revealed about the peer */
     char peer[SOCKET_TEXT_SIZE]; /* ip:port */
     char host[SOCKET_HOST_SIZE]; /* ip */
 };
@@ -106,12 +108,12 @@ struct conn_env {
     /* For new connections; NULL: no TLS. The owner of the env holds the reference. */
     struct tls_context *tls;
     bool plain_too; /* accepted connections may use plain frames instead */
-    uint32_t era;   /* counts the changes of these two */
+    uint32_t era;   /* counts the changes of `tls` and `plain_too` */
 };
 
 void conn_env_init(struct conn_env *env, struct event_base *base, struct net_stats *stats);
-/* Does steps of handshakes. Call it once per turn, outside callbacks. While connections wait for
- * a step (waiting_count), the next turn has to begin at once. */
+/* Advances a few waiting TLS handshakes by one step each. Call it once per turn, outside callbacks.
+ * While connections still wait (waiting_count), the next turn has to begin at once. */
 void conn_env_shake(struct conn_env *env);
 void conn_env_reap(struct conn_env *env); /* frees closed connections */
 void conn_env_done(struct conn_env *env); /* closes draining connections, frees all closed ones */
@@ -121,20 +123,24 @@ void conn_env_done(struct conn_env *env); /* closes draining connections, frees 
  * accepted. */
 struct conn *conn_accepted(struct conn_env *env, int fd, const struct sockaddr *from,
                            const struct conn_ops *ops, void *arg);
-/* Dials. The loop calls connected or failed later. 0, or -errno: there is no connection. */
+/* Starts a connection to `to`. The loop later calls ops->connected() or ops->failed(). Returns 0,
+ * or -errno if no connection was created. */
 int conn_dial(struct conn_env *env, const struct sockaddr *to, socklen_t to_size,
               uint32_t user_timeout_ms, const struct conn_ops *ops, void *arg, struct conn **out);
 
-/* The peer's kernel has not acknowledged the dial, or some of the bytes since. */
+/* Returns true if the peer's kernel has not yet acknowledged the TCP connect, or some bytes sent
+ * since. */
 bool conn_awaits_kernel(const struct conn *c);
 
-/* Call this right after conn_dial(). NULL, or no call: the connection has no TLS. */
+/* Makes the connection use TLS with this context, or no TLS if `tls` is NULL (the default). Call it
+ * right after conn_dial(). */
 void conn_use_tls(struct conn *c, struct tls_context *tls);
 
-/* Fails the connection with -ETIMEDOUT and `why` (static text) after this time. 0: no deadline. */
+/* Makes the connection fail with -ETIMEDOUT and `why` (static text) after `ms`. An `ms` of 0
+ * cancels the deadline. */
 void conn_set_deadline(struct conn *c, uint32_t ms, const char *why);
-/* From now on, frames up to FRAME_PEER_MAX are read; after conn_distrust(), up to
- * FRAME_HELLO_MAX. */
+/* conn_trust() raises the size limit for incoming frames to FRAME_PEER_MAX, and conn_distrust()
+ * lowers it to FRAME_HELLO_MAX. */
 void conn_trust(struct conn *c);
 void conn_distrust(struct conn *c);
 
@@ -142,10 +148,10 @@ void conn_distrust(struct conn *c);
  * written when the socket can take it. This may fail the connection. */
 void conn_flush(struct conn *c);
 
-/* Did it begin with settings of TLS that are not in force any more? */
+/* Returns true if the connection was opened with TLS settings that have since been replaced. */
 bool conn_is_outdated(const struct conn *c);
-bool conn_accepts_peer(const struct conn *c); /* its certificate, by env->tls */
-void conn_review_peer(struct conn *c);        /* fails the connection otherwise */
+bool conn_accepts_peer(const struct conn *c); /* true if env->tls accepts its certificate */
+void conn_review_peer(struct conn *c);        /* fails the connection unless conn_accepts_peer() */
 
 void conn_close(struct conn *c);
 /* Writes what is queued, then closes; no callback is called any more. conn_close() would reset

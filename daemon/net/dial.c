@@ -16,14 +16,15 @@ static bool is_winner(const struct dial *d, const struct dial_address *a)
     return ip_address_same(&a->to, &d->winner);
 }
 
-/* Ranks an address; the lowest is dialled next. The last winner is first, and then the families
- * take turns. An address gets a second dial only after each other one has had its first. */
+/* Returns the rank of an address; the lowest is dialled next. The address that last worked is
+ * first, and then the address families alternate. No address is dialled twice before each has been
+ * dialled once. */
 static uint32_t rank_of(const struct dial *d, const struct dial_address *a)
 {
     return 4 * a->dials + (is_winner(d, a) ? 0U : 2U) + (a->to.any.sa_family == d->family);
 }
 
-/* The address to dial next, or NULL. */
+/* Returns the address to dial next, or NULL if none is left. */
 static struct dial_address *choose_next(struct dial *d)
 {
     struct dial_address *best = NULL;
@@ -132,7 +133,7 @@ static bool connect_to(struct dial_address *a, struct tls_context *tls)
     return true;
 }
 
-/* The earliest address that is being dialled, or NULL. */
+/* Returns the oldest connection attempt that is still open, or NULL. */
 static const struct conn *first_open(const struct dial *d)
 {
     const struct dial_address *first = NULL;
@@ -170,8 +171,9 @@ static void dial_next(struct dial *d)
     }
 }
 
-/* Gives the connection to the owner. A listener that stays silent must not hold up the other
- * addresses. So an unproven address first gets a short time, and the full time after the others. */
+/* Hands an established connection to the dial's owner. An unproven address first gets a short time
+ * to answer, and the full time only after the others, so that a silent listener does not delay
+ * them. */
 static void address_connected(void *arg)
 {
     struct dial_address *a = arg;
@@ -198,7 +200,7 @@ static void address_failed(void *arg, int code, const char *why)
     struct dial *d = a->dial;
     const bool goes_plain = a->conn->speaks_plain && d->manner.plain_too;
 
-    if (d->is_recalled) { /* its signs may be those of another host */
+    if (d->is_recalled) { /* the peer there may be another host */
         d->has_met_stranger |= a->conn->signs.foreign != 0;
     } else {
         d->signs.is_mute |= code == -ETIMEDOUT && a->conn->has_begun;

@@ -32,7 +32,8 @@ struct dial_manner {
     bool plain_too;          /* an address without TLS is dialled again without it */
     uint32_t user_timeout_ms;
     uint32_t answer_ms; /* for the peer's first message */
-    /* A refusal at the address that won last ends the dial, because the process there has ended. */
+    /* Redials a lost link: if the last winner refuses, the dial ends, because the process there has
+     * ended. */
     bool follows_loss;
 };
 
@@ -53,35 +54,38 @@ struct dial {
     struct event timer; /* for the next address */
     struct dial_address addresses[DIAL_ADDRESSES_MAX];
     uint32_t count;
-    bool is_recalled;           /* the name has no address, so the only one is the last winner */
-    sa_family_t family;         /* of the address that was dialled last */
-    struct dial_address *given; /* the owner has its connection */
+    bool is_recalled;   /* the name did not resolve, so the only address is the last winner */
+    sa_family_t family; /* of the address that was dialled last */
+    struct dial_address *given; /* the address whose connection was handed to the owner */
     bool is_hurried;            /* that connection has a short deadline, because others wait */
     union ip_address winner;    /* the last accepted address, or all zeros. It is dialled first */
     int code;                   /* of the first failure; 0: no address has failed */
-    struct peer_signs signs;    /* of all addresses */
+    struct peer_signs signs;    /* what the failures at all addresses revealed */
     bool has_met_stranger;      /* another node is at the recalled address */
     char why[DIAL_WHY_SIZE];
     char silent[SOCKET_TEXT_SIZE]; /* an address that a later one has overtaken, or "" */
 };
 
 void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops, void *arg);
-/* Copies the addresses for the next starts. If the list is empty and `recalls` is set, the last
- * winner is dialed. Returns false if there is no address. */
+/* Sets the addresses for later calls of dial_start(). If the list is empty and `recalls` is set,
+ * the address that last worked is dialed. Returns false if there is no address. */
 bool dial_take(struct dial *d, const struct address_list *list, bool recalls);
-bool dial_lacks(const struct dial *d, const struct address_list *list); /* would that add one? */
+/* true if the list has a new address */
+bool dial_lacks(const struct dial *d, const struct address_list *list);
 /* Returns true if the dial has an address that the list lacks. */
 bool dial_exceeds(const struct dial *d, const struct address_list *list);
 void dial_start(struct dial *d, const struct dial_manner *manner);
 void dial_stop(struct dial *d);
-void dial_accept(struct dial *d); /* the address of the owner's connection wins */
-/* Goes on with the other addresses. The owner has closed its connection. `why` names the address. */
+void dial_accept(struct dial *d); /* records the connected address as the winner */
+/* Rejects the connection that the owner got and has closed, and continues with the other addresses.
+ * `why` names the address. */
 void dial_reject(struct dial *d, int code, const char *why);
 
-/* May the owner's connection lead to another host than the member's? That is so if its address is
- * recalled, or if the name still has the address that won last, and this is another one. */
+/* Returns true if the owner's connection may lead to a host other than the member's: its address is
+ * only remembered, or the name still has the address that last worked and this is a different
+ * one. */
 bool dial_may_be_astray(const struct dial *d);
-bool dial_is_answered(const struct dial *d);   /* a handshake of TLS is under way */
-bool dial_awaits_kernel(const struct dial *d); /* conn_awaits_kernel(), of the first address */
+bool dial_is_answered(const struct dial *d);   /* true if a TLS handshake is under way */
+bool dial_awaits_kernel(const struct dial *d); /* conn_awaits_kernel() for the oldest attempt */
 
 #endif

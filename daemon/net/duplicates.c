@@ -3,17 +3,16 @@
  * If a data directory is copied to a second host, it runs twice with one id and one store. The
  * process at the member's address counts, because all members send to that address.
  *
- * The incarnation counts the starts of a directory, and is durable before a hello shows it. So
- *   - two processes with the same incarnation run from copies
- *   - one with a lower incarnation is a copy, or what an earlier process has left in the
- *     network. It is refused in both cases
- *   - one with a higher incarnation is a copy, or a restart that our link has not noticed yet.
- *     To find out, the address is dialled again: if the old process answers a dial that began
- *     after the other's hello, both are alive.
+ * The incarnation counts the starts of a directory, and is durable before a hello shows it. So:
+ * - Two processes with the same incarnation run from copies.
+ * - A lower incarnation is a copy, or a late connection of an earlier process. It is refused.
+ * - A higher incarnation is a copy, or a restart that our link has not noticed yet. To find out,
+ *   the address is dialled again: if the old process answers a dial that began after the other's
+ *   hello, both are alive.
  *
  * A known copy is also refused while the link is down. Otherwise it would take the place of an
- * original that restarts. The link knows only the process; core/node/peers/copies.c has what outlasts
- * it. */
+ * original that restarts. The link knows only the process; core/node/peers/copies.c keeps the
+ * longer-lived records. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -50,7 +49,8 @@ static int duplicate_say_stores(const struct link *l, struct peer_refusal *refus
     return refusal->code;
 }
 
-/* The original may be restarting. */
+/* Fills in the refusal for a process that is known to run from a copy, and returns its code. This
+ * applies while the link is down, because the original may be restarting. */
 static int duplicate_say_known_copy(const struct link *l, struct peer_refusal *refusal)
 {
     (void)snprintf(refusal->why, sizeof refusal->why,
@@ -94,8 +94,8 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
     return duplicate_say_copies(l, dialler, refusal);
 }
 
-/* A process with a higher incarnation than the one on our link has sent a hello. Is it known
- * that both are alive, because ours answered a dial that began later? */
+/* Returns true if the process on our link and the one with a higher incarnation on `in` are both
+ * known to be alive, because ours answered a dial that began after the other's hello. */
 static bool duplicate_is_proven(const struct link *l, const struct inbound *in)
 {
     return l->dialled > in->heard || in->hello->process == l->copy;

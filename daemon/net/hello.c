@@ -136,7 +136,8 @@ void net_refuse(struct net *n, struct conn *c, const struct peer_hello *hello,
         told.cluster = (struct uuid){{0}};
         told.index = 0;
     }
-    if (told.code == -RD_ENOT_READY) { /* only raftctl join gets this code, and it is good news */
+    /* only raftctl join gets this code, and for it this is a success */
+    if (told.code == -RD_ENOT_READY) {
         log_debug("net", "an invitation is open", LOG_U64("peer", hello->id),
                   LOG_STR("address", c->peer));
     } else {

@@ -34,7 +34,8 @@ static void inbound_list_take(struct inbound *in)
     }
 }
 
-/* The connection is closed, or has no owner any more. */
+/* Removes an inbound connection from its list and schedules it to be freed. Its socket must be
+ * closed, or handed over for draining. */
 static void inbound_forget(struct inbound *in)
 {
     in->conn = NULL;
@@ -79,7 +80,8 @@ struct inbound *inbound_find(const struct net *n, raft_id id)
 
 /* ---- Which list ---- */
 
-/* The oldest stranger gives way, because it is the least likely to be accepted still. */
+/* Closes the oldest connection of a stranger if that list is full, because it is the least likely
+ * still to be accepted. */
 static void inbound_make_space_outside(struct net *n)
 {
     if (n->strangers_count >= NET_STRANGERS_MAX) {
@@ -90,8 +92,8 @@ static void inbound_make_space_outside(struct net *n)
     }
 }
 
-/* A node that is not dialled gives way. There is one, because there are fewer dialled nodes than
- * places. */
+/* If the list of accepted connections is full, closes one from a node that we do not dial. There is
+ * such a node, because we dial fewer nodes than the list can hold. */
 static void inbound_make_space_inside(struct net *n)
 {
     struct inbound *in;
@@ -154,8 +156,8 @@ static void inbound_settle(struct inbound *in)
     }
 }
 
-/* Sends our hello if it has changed since the last one on this connection. False: the connection
- * has ended. */
+/* Sends our hello if it has changed since the last one on this connection. Returns false if the
+ * connection has ended. */
 static bool inbound_answer(struct inbound *in)
 {
     struct net *n = in->net;
@@ -218,7 +220,8 @@ void inbound_review(struct inbound *in)
 
 /* ---- Messages ---- */
 
-/* The hello is accepted. Our own hello is the answer, which tells the dialling node so. */
+/* Records an acceptable hello and answers with our own, which shows the dialling node that it was
+ * accepted. */
 static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
 {
     bool was_member = in->relation == NODE_MEMBER;
@@ -240,8 +243,9 @@ static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
     }
 }
 
-/* Does the sender look for another node, although it has a connection to this one? Without one the
- * hello counts, because it shows where the sender is after members have swapped their addresses. */
+/* Returns true if the hello was meant for another node, and its sender already has a connection to
+ * this one. Without such a connection the hello counts, because it shows where the sender is after
+ * members have swapped their addresses. */
 static bool inbound_is_astray(const struct inbound *in, const struct peer_hello *hello)
 {
     const struct inbound *older = inbound_find(in->net, hello->id);
@@ -249,8 +253,8 @@ static bool inbound_is_astray(const struct inbound *in, const struct peer_hello 
     return hello->dialled && hello->dialled != in->net->id && older && older != in;
 }
 
-/* Answers a hello, and ends the connection. The node does not learn of it, and the member's own
- * connection stays. */
+/* Answers a hello and ends the connection, without reporting it to the node. The member's regular
+ * connection stays open. */
 static void inbound_pass(struct inbound *in, const struct peer_hello *hello)
 {
     struct net *n = in->net;
@@ -299,7 +303,8 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
     }
 }
 
-/* True: the message was passed on and is owned by the callee. */
+/* Passes a member's message to the node. Returns true if it did, and the node then owns the
+ * message. */
 static bool inbound_deliver(struct inbound *in, struct peer_msg *msg)
 {
     struct net *n = in->net;

@@ -28,7 +28,7 @@ enum {
     NET_HELLO_MS = 3000,   /* for the peer's hello */
     NET_TRIAL_MS = 5000,   /* for a member to dial back */
     NET_RESOLVE_MS = 3000, /* how long an attempt waits for a lookup */
-    NET_RECALL_MS = 500,   /* the same if the peer has been reached before */
+    NET_RECALL_MS = 500,   /* the same wait if the peer has been reached before */
     NET_RECHECK_MS = 1000, /* between the lookups of a link that is up, while they fail */
     NET_PROBE_MS = 1000,   /* for this long a probe dials again, because the node may be starting */
     NET_STALE_CONNECT_MS = 100, /* when a peer dials us, an older dial to it is repeated */
@@ -47,7 +47,7 @@ enum {
     NET_TROUBLE_SIZE = NET_WHY_SIZE + 32,
 };
 
-/* Hellos of the peer on one connection. */
+/* Tracks the hellos that the peer has sent on one connection. */
 struct said {
     uint64_t hash;   /* of the last hello; 0: none yet */
     mono_ms since;   /* beginning of a window of one second */
@@ -65,14 +65,14 @@ enum link_state {
     LINK_UP,
 };
 
-struct errand { /* of a link that is a trial */
+struct errand { /* what a trial connection tests */
     enum peer_trial kind;
     raft_id id;
     struct tls_context *tls; /* a reference of its own; NULL: no TLS */
     bool plain_too;
 };
 
-struct verdict {                 /* a refusal in the attempt of a link */
+struct verdict {                 /* a refusal during a link's attempt to connect */
     struct peer_refusal refusal; /* code 0: there was none */
     bool is_by_peer;
 };
@@ -82,9 +82,9 @@ struct link {
     SLIST_ENTRY(link) dead;  /* in net->dead_links */
     struct net *net;
     raft_id id;     /* 0: it is a probe or a trial, and in no list */
-    raft_id found;  /* by a probe */
+    raft_id found;  /* the node that a probe has found */
     raft_id known;  /* a probe has met this member. It is the result if no other node is found */
-    mono_ms opened; /* a probe or a trial */
+    mono_ms opened; /* when a probe or a trial began */
     struct errand errand;
     bool is_answered;                /* a trial: the member has dialled back */
     struct link *asking, *answering; /* the last trials with this member, or NULL */
@@ -92,16 +92,17 @@ struct link {
     struct host_port name;
     bool name_valid;
     enum link_state state;
-    mono_ms since; /* in this state */
+    mono_ms since; /* when the link entered this state */
     /* WAITING: until the next attempt; RESOLVING: until the wait ends; UP: until the next lookup;
      * otherwise see is_urgent */
     struct event timer;
     struct conn *conn; /* HELLO, UP */
-    /* A link keeps it beyond RESOLVING, so that the answer of a slow name server still counts. */
+    /* The running lookup. It is kept beyond RESOLVING, so that a slow name server's answer still
+     * counts. */
     struct resolver_request *request;
     struct resolver_answer answer; /* to the last request that has ended */
     struct dial dial;              /* CONNECTING, HELLO */
-    struct verdict verdict;        /* it counts if no other address of the name wins */
+    struct verdict verdict;        /* counts only if no other address of the name succeeds */
     uint64_t poked; /* the peer's last incarnation whose hello has restarted an attempt */
     bool is_urgent; /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
     uint32_t backoff_ms; /* the next wait, before jitter */
@@ -118,7 +119,7 @@ struct link {
     bool unreachable;   /* the last attempt failed without a refusal, and no other has begun */
     bool report_gone;   /* net_ops.gone has to be called, if that is still true */
     bool report_down;   /* net_ops.link_down has to be called */
-    bool report_failed; /* net_ops.failed has to be called, with: */
+    bool report_failed; /* net_ops.failed has to be called, with the next three fields */
     int failed_code;
     struct peer_signs failed_signs;
     char failed[NET_WHY_SIZE];
@@ -126,42 +127,50 @@ struct link {
 };
 
 struct link *link_new(struct net *n, const struct node_target *target);
-/* Dials now if the link waits for its next attempt. Call it when there is a hello to send. */
+/* Starts an attempt now if the link is waiting for its next one. Call it when there is a hello to
+ * send. */
 void link_dial(struct link *l);
 /* Gives up the attempt that is under way, and dials again. */
 void link_restart(struct link *l);
-/* The peer's process `incarnation` has just sent us a hello, so the peer can be reached. Dials
- * without waiting, and gives up a link to an earlier process. */
+/* Reacts to a hello from the peer's process `incarnation`, which shows that the peer is reachable:
+ * dials without waiting, and drops a link to an earlier process. */
 void link_poke(struct link *l, uint64_t incarnation);
 /* Sends our hello if it has changed. If the old one was refused, dials again with the new one. */
 void link_send_hello(struct link *l);
-/* Checks the peer again after our knowledge of the members has changed. False: it was refused. */
+/* Checks the peer again after our knowledge of the members has changed. Returns false if the peer
+ * is now refused. */
 bool link_review(struct link *l);
 /* Replaces the connection of a link that is up. What is queued on the old one is still
  * delivered. */
 void link_renew(struct link *l);
-struct link *link_beside(struct net *n, const char *address); /* it is in no list, and not dialed */
-/* Replaces `asking` or `answering` of `l` by a new trial (trial.c). */
+/* Creates a temporary link to `address` for a probe or a trial. It is in no list, and is not dialed
+ * yet. */
+struct link *link_beside(struct net *n, const char *address);
+/* Starts a trial connection to the peer of `l` (trial.c). It replaces `*trial`, which is `asking`
+ * or `answering` of `l`. */
 void link_try(const struct link *l, struct link **trial, const struct errand *errand);
 void link_end_trial(struct link **trial);
-void link_hear_trial(struct link *l, enum peer_trial kind); /* the member has dialled for one */
-void link_close(struct link *l);                            /* net_turn() frees it */
-/* Has net_ops.link_down() called from the loop, at once. */
+/* Handles a trial connection from the peer of `l`: dials back if the peer asks, or records that our
+ * own trial was answered. */
+void link_hear_trial(struct link *l, enum peer_trial kind);
+void link_close(struct link *l); /* net_turn() frees it */
+/* Schedules a call of net_ops.link_down() from the event loop. */
 void link_owe_down(struct link *l);
-void link_owe_gone(struct link *l); /* the same for net_ops.gone(), if the peer is gone then */
+void link_owe_gone(struct link *l); /* schedules net_ops.gone(), if the peer is gone by then */
 
 /* ---- The last address of a peer (recall.c) ---- */
 
-/* Does the link dial that address? A trial does not, because it has to show whether the name still
- * works: a host may get another address when it restarts. */
+/* Returns true if the link may fall back to its peer's last address when the name does not resolve.
+ * A trial may not, because it has to show whether the name still works: a host may get another
+ * address when it restarts. */
 bool recall_is_possible(const struct link *l);
-const char *recall_name_trouble(const struct link *l); /* why the name has not led to the peer */
-/* Has the member taken another name, and the old one has left DNS? The link to the old name has to
- * fail then, because only that brings the new one into the membership. */
+const char *recall_name_trouble(const struct link *l); /* why the peer's name did not resolve */
+/* Returns true if the member now advertises another name, and the old one has left DNS. The link to
+ * the old name then has to fail, because only that brings the new name into the membership. */
 bool recall_is_renamed(const struct link *l, const struct peer_hello *hello);
-void recall_note_addresses(struct link *l); /* a lookup has found addresses */
-void recall_note_success(struct link *l);   /* after dial_accept() */
-void recall_note_failure(struct link *l);   /* all addresses have failed */
+void recall_note_addresses(struct link *l); /* call it when a lookup has found addresses */
+void recall_note_success(struct link *l);   /* call it after dial_accept() */
+void recall_note_failure(struct link *l);   /* call it when all addresses have failed */
 
 /* ---- Accepted side (inbound.c) ---- */
 
@@ -181,10 +190,10 @@ struct inbound {
 TAILQ_HEAD(inbound_list, inbound);
 
 void inbound_new(struct net *n, int fd, const struct sockaddr *from);
-/* Our hello has changed, or what we know of the other nodes. Checks the peer again, puts it into
- * the right list, and sends our hello if it has changed. */
+/* Rechecks an inbound connection after our hello or our knowledge of the other nodes has changed.
+ * Puts it into the right list, and sends our hello if that has changed. */
 void inbound_review(struct inbound *in);
-/* The accepted connection of this node, or NULL. */
+/* Returns the accepted connection from node `id`, or NULL. */
 struct inbound *inbound_find(const struct net *n, raft_id id);
 /* Ends the connection with a refusal, because the hello is not accepted, or not any more. */
 void inbound_refuse(struct inbound *in, const struct peer_hello *hello,
@@ -193,16 +202,19 @@ void inbound_close(struct inbound *in); /* net_turn() frees it */
 
 /* ---- Two processes with one id (duplicates.c) ---- */
 
-/* A process has dialled us as the peer of link l (NULL: we have no link to it). Is it surely
- * another process than the one at the peer's address? 0, or the code and the refusal. The link
- * remembers the process then. */
+/* Checks whether a process that has dialled us is a duplicate of the one at the end of link `l`
+ * (NULL if we have no link to that id). Returns 0, or an error code with `refusal` filled in; the
+ * link then remembers a copy's process. */
 int duplicate_check(struct link *l, const struct conn *dialler, const struct peer_hello *hello,
                     struct peer_refusal *refusal);
-/* Calls net_ops.check_copy(). `is_reached`: the sender is the process at the end of this link. */
+/* Asks the node, through net_ops.check_copy(), whether the sender of `hello` runs from a copied
+ * data directory. `is_reached` says that the sender is the process at the end of this link. Returns
+ * 0 or the refusal's code. */
 int duplicate_ask(const struct link *l, const struct peer_hello *hello, bool is_reached,
                   struct peer_refusal *refusal);
-/* The link has just received a hello. If the inbound connection with the same id belongs to
- * another process, it is closed. May drop the link, to dial it again. */
+/* Compares the hello that a link has just received with that of the inbound connection with the
+ * same id, and closes the latter if it belongs to another process. May instead drop the link, to
+ * dial it again. */
 void duplicate_settle(struct link *l);
 
 /* ---- struct net (net.c) ---- */
@@ -213,51 +225,57 @@ struct net {
     struct net_ops ops;
     struct net_stats stats;
     struct conn_env conns;
-    bool is_local; /* its listener is */
+    bool is_local; /* the listener is reachable only from this host */
     struct listener *listener;
     struct resolver *resolver;
     struct prng prng; /* for the jitter of retries */
-    uint64_t order;   /* counts dials and first hellos, to tell which came first */
+    uint64_t order;   /* counts dials and first hellos, to show which came first */
     struct log_limit log_limit;
     struct net_hello {
         struct buf frame; /* empty before the first net_set_hello() */
         uint64_t hash;
     } hellos[NET_RELATIONS]; /* our hello for each relation; the nodes that we dial get all of it */
-    raft_id id;              /* ours */
-    uint64_t process;        /* ours */
+    raft_id id;              /* this node's id */
+    uint64_t process;        /* this process's random number */
     bool empty;              /* our log is empty */
-    bool has_tls_fault;      /* our hello names one */
+    bool has_tls_fault;      /* our hello reports a fault of our certificate */
     struct buf scratch;
     TAILQ_HEAD(link_list, link) links;
     SLIST_HEAD(link_dead, link) dead_links;
     struct inbound_list strangers, accepted; /* oldest first */
     uint32_t strangers_count, accepted_count;
     SLIST_HEAD(inbound_dead, inbound) dead_inbound;
-    struct event renewal; /* time to replace the next connection with old certificates */
+    struct event renewal; /* timer to replace the next connection with old certificates */
     struct event reports; /* calls link_down() and failed() where they are due */
     char *trouble;        /* the last answer of net_trouble(), NET_TROUBLE_SIZE */
 };
 
-/* renew.c: the callback of net.renewal. */
+/* Replaces the next connection that still uses old certificates. This is the callback of the timer
+ * net.renewal (renew.c). */
 void net_renew(evutil_socket_t fd, short what, void *arg);
 
 /* ---- Hellos, for both kinds of connections (hello.c) ---- */
 
-/* Sets what each relation gets of our hello. */
+/* Stores our own hello, encoded once for each kind of peer. Non-members get a version with fewer
+ * fields. */
 void net_take_hello(struct net *n, const struct peer_hello *hello);
-/* Our hello is about to be sent to a new node: brings it up to date with net_ops.greeting(). */
+/* Refreshes our stored hello from net_ops.greeting(), before it is sent to a new node. */
 void net_greet(struct net *n);
-/* Queues our hello on a connection. False: the queue is full, because the peer does not read. */
+/* Queues our hello on a connection. Returns false if the queue is full, because the peer does not
+ * read. */
 bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation);
-/* Counts a hello, and says whether it is new. */
+/* Counts a hello from the peer, and returns whether it is new, a repetition, or over the rate
+ * limit. */
 enum said_news net_said(struct net *n, struct said *s, const struct peer_hello *hello);
 bool net_is_own_hello(const struct net *n, const struct peer_hello *hello);
-/* Calls net_ops.check(), and puts the code into the refusal. */
+/* Asks net_ops.check() whether a peer's hello is acceptable. Returns 0, or the error code, which is
+ * also stored in `refusal`. */
 int net_check(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal);
-/* With TLS: does the certificate name this node? 0, or the code and the refusal. */
+/* Checks that the peer's TLS certificate, if any, names node `id`. Returns 0, or an error code with
+ * `refusal` filled in. */
 int net_check_certificate(const struct conn *c, raft_id id, struct peer_refusal *refusal);
-/* Sends the refusal to the node with this hello, logs it and drains the connection. The owner
- * has to forget it. */
+/* Sends a refusal to the sender of `hello`, logs it and drains the connection. The caller must not
+ * use the connection afterwards. */
 void net_refuse(struct net *n, struct conn *c, const struct peer_hello *hello,
                 const struct peer_refusal *refusal);
 /* Logs one line about a peer (id 0: only its address is known), at most once a minute per
@@ -265,7 +283,7 @@ void net_refuse(struct net *n, struct conn *c, const struct peer_hello *hello,
 void net_log_peer(struct net *n, const char *message, raft_id id, const struct conn *c, int code,
                   const char *why);
 
-/* NULL: there is no link to this node. */
+/* Returns the link to node `id`, or NULL if there is none. */
 static inline struct link *link_find(const struct net *n, raft_id id)
 {
     struct link *l;

@@ -11,8 +11,6 @@
 #include "base/mem.h"
 #include "net/internal.h"
 
-/* ---- The end of an attempt or a link ---- */
-
 static void link_set_state(struct link *l, enum link_state state)
 {
     l->state = state;
@@ -32,7 +30,7 @@ static void link_cancel_request(struct link *l)
     }
 }
 
-/* Ends the dial or the connection. Only a probe and a trial also end their request for an address. */
+/* Closes the link's dial or connection. A probe or a trial also cancels its name lookup. */
 static void link_let_go(struct link *l)
 {
     (void)event_del(&l->timer);
@@ -63,7 +61,7 @@ void link_owe_gone(struct link *l)
     event_active(&l->net->reports, EV_TIMEOUT, 0);
 }
 
-/* Has net_ops.failed() called. */
+/* Schedules a call of net_ops.failed() with this code and sentence. */
 static void link_owe_failed(struct link *l, int code, const char *sentence)
 {
     l->report_failed = true;
@@ -83,14 +81,14 @@ __attribute__((format(printf, 2, 3))) static void link_set_why(struct link *l, c
     va_end(args);
 }
 
-/* 0: it is a probe. */
+/* Returns the id of the node that a link or a trial dials, or 0 for a probe. */
 static raft_id link_peer(const struct link *l)
 {
     return l->errand.kind ? l->errand.id : l->id;
 }
 
-/* At most one line a minute for each peer and reason. A trial counts by its address, so that a line
- * of the link does not hide it. */
+/* Logs a link's failure, at most once a minute for each peer and reason. A trial is limited by its
+ * address, so that the link's own line does not hide it. */
 static void link_log(struct link *l, const char *message, int code)
 {
     const raft_id id = link_peer(l);
@@ -106,7 +104,7 @@ static void link_log(struct link *l, const char *message, int code)
     }
 }
 
-/* The wait is random by a fifth, so that nodes do not dial at the same time. */
+/* Schedules the next attempt, with 20% jitter so that nodes do not dial at the same time. */
 static void link_back_off(struct link *l)
 {
     struct net *n = l->net;
@@ -117,8 +115,8 @@ static void link_back_off(struct link *l)
         l->backoff_ms > n->config.backoff_max_ms / 2 ? n->config.backoff_max_ms : l->backoff_ms * 2;
 }
 
-/* The attempt or the link has ended; l->why says why. If a link has worked for a while, the next
- * dial follows at once, because it shows whether the peer is gone. */
+/* Handles the end of an attempt or a link, with the reason in l->why. A link that has worked for a
+ * while is redialled at once, because that shows whether the peer is gone. */
 static void link_lost(struct link *l, int code)
 {
     bool was_up = l->state == LINK_UP;
@@ -143,7 +141,7 @@ static void link_lost(struct link *l, int code)
     }
 }
 
-/* Is the end of the connection only the end of one of several addresses, or of a recalled one? */
+/* Returns true if a failure concerns only one of several addresses, or a remembered one. */
 static bool link_has_choice(const struct link *l)
 {
     return l->state != LINK_UP && (l->dial.count > 1 || l->dial.is_recalled);
@@ -159,7 +157,7 @@ static void link_try_next_address(struct link *l, int code, const char *sentence
     dial_reject(&l->dial, code, sentence);
 }
 
-/* The connection has ended without a refusal; l->why says why. */
+/* Handles a connection that has ended without a refusal. l->why has the reason. */
 static void link_broken(struct link *l, int code)
 {
     if (link_has_choice(l)) {
@@ -169,9 +167,8 @@ static void link_broken(struct link *l, int code)
     }
 }
 
-/* ---- Hellos ---- */
-
-/* l->why has the reason for `status`; `sentence` has it for net_ops.failed(). */
+/* Ends the link or attempt after a refusal. l->why is for `status`, and `sentence` is for
+ * net_ops.failed(). */
 static void link_end_refused(struct link *l, const struct verdict *v, const char *sentence)
 {
     bool was_up = l->state == LINK_UP;
@@ -186,8 +183,8 @@ static void link_end_refused(struct link *l, const struct verdict *v, const char
     }
 }
 
-/* Ends the attempt, or goes on if the refusal may come from a wrong node at one of several
- * addresses. Such a refusal says nothing about a member that is known to be at another one. */
+/* Handles a refusal: ends the attempt, or tries the next address if a wrong node may have answered.
+ * Such a refusal says nothing about a member known to be at another address. */
 static void link_refused(struct link *l, const struct verdict *v, const char *sentence)
 {
     const int code = v->refusal.code;
@@ -227,7 +224,8 @@ static void link_refused_by_peer(struct link *l, const struct peer_refusal *refu
     link_refused(l, &(struct verdict){*refusal, true}, sentence);
 }
 
-/* A name may include an address that each host has, such as that of Docker's bridge. */
+/* Handles a dial that has reached this node itself. A name may include an address that each host
+ * has, such as that of Docker's bridge. */
 static void link_reached_itself(struct link *l)
 {
     link_set_why(l, "%s is this node itself", l->conn->peer);
@@ -264,8 +262,8 @@ static void link_log_silent(struct link *l)
     }
 }
 
-/* A link that is up although its name does not resolve repeats the lookup, because it has to end if
- * the name gets another address. */
+/* Schedules another lookup for a link that is up although its name does not resolve, because the
+ * link has to end if the name gets another address. */
 static void link_plan_recheck(struct link *l)
 {
     if (l->state == LINK_UP && l->answer.why && !l->request) {
@@ -306,7 +304,8 @@ static void probe_end(struct link *l, raft_id found)
     link_set_state(l, LINK_WAITING);
 }
 
-/* Ends a probe or a trial at this node. A probe first looks for a new node at the other addresses. */
+/* Handles a probe or trial that has reached node `id`. A probe ends unless that node is already
+ * known and other addresses are left to try. */
 static void probe_meet(struct link *l, raft_id id)
 {
     const struct link *other = link_find(l->net, id);
@@ -323,7 +322,7 @@ static void probe_meet(struct link *l, raft_id id)
     }
 }
 
-/* The certificate has the id, so the node gets no hello. */
+/* Takes the node id for a probe from the peer's certificate, so that no hello is needed. */
 static void probe_read_certificate(struct link *l)
 {
     char why[TLS_WHY_SIZE];
@@ -469,8 +468,6 @@ void link_send_hello(struct link *l)
     }
 }
 
-/* ---- An attempt: resolve, connect ---- */
-
 static void link_failed(void *arg, int code, const char *why)
 {
     struct link *l = arg;
@@ -567,7 +564,7 @@ static bool link_is_unanswered(const struct link *l)
     return l->state == LINK_CONNECTING && !dial_is_answered(&l->dial);
 }
 
-/* Returns true if an answer with addresses makes the link or its attempt obsolete. */
+/* Returns true if the newly resolved addresses make the link or its attempt obsolete. */
 static bool link_is_outdated(const struct link *l)
 {
     const struct address_list *list = &l->answer.list;
@@ -620,8 +617,8 @@ static void link_look_up(struct link *l)
     }
 }
 
-/* The dial after a lost link waits for no lookup, because it shows whether the peer is gone. It goes
- * to the address that was in use a moment ago. */
+/* Starts an attempt if the link is waiting. After a lost link, it dials the previous address
+ * without waiting for a lookup, because that dial shows whether the peer is gone. */
 void link_dial(struct link *l)
 {
     if (l->state != LINK_WAITING || !l->name_valid) {
@@ -634,8 +631,8 @@ void link_dial(struct link *l)
     }
 }
 
-/* A dying process closes its listener just after the link. The kernel drops a segment that arrives
- * in that moment, and TCP would repeat it only after up to a second. */
+/* Repeats an unacknowledged dial after a lost link. The kernel drops a segment that arrives while a
+ * dying process closes its listener, and TCP would take up to a second to resend it. */
 static void link_repeat_lost_dial(struct link *l)
 {
     l->is_urgent = false;
@@ -707,8 +704,6 @@ void link_poke(struct link *l, uint64_t incarnation)
         link_dial(l);
     }
 }
-
-/* ---- Creation ---- */
 
 struct link *link_new(struct net *n, const struct node_target *target)
 {

@@ -93,7 +93,7 @@ static void listener_readable(evutil_socket_t fd, short what, void *arg)
     listener_accept(l, fd, l->count < LISTENER_ACCEPTS_MAX ? LISTENER_ACCEPTS_MAX / l->count : 1);
 }
 
-/* These two return 0, or -errno. */
+/* Configures and binds a TCP socket, and listens on it. Returns 0 or -errno. */
 static int bind_tcp(int fd, const union ip_address *at, uint32_t user_timeout_ms)
 {
     const int on = 1;
@@ -106,7 +106,8 @@ static int bind_tcp(int fd, const union ip_address *at, uint32_t user_timeout_ms
     return err;
 }
 
-/* Without SO_REUSEADDR, with which a second process could take the packets. */
+/* Binds a UDP socket, and returns 0 or -errno. SO_REUSEADDR is not set, because with it a second
+ * process could take the packets. */
 static int bind_udp(int fd, const union ip_address *at)
 {
     const int on = 1;
@@ -119,7 +120,7 @@ static int bind_udp(int fd, const union ip_address *at)
     return bind(fd, &at->any, ip_address_size(at)) ? -errno : 0;
 }
 
-/* A listening socket on this address, or -errno. */
+/* Returns a TCP or UDP socket that listens on this address, or -errno. */
 static int listener_socket(const union ip_address *at, int type, uint32_t user_timeout_ms)
 {
     const int off = 0;
@@ -168,8 +169,8 @@ static bool has_own_address(const struct address_list *list)
     return has;
 }
 
-/* Resolves the host. If that fails or takes long, the addresses of the last start are used, as long
- * as this machine has one of them. 0, or an error of getaddrinfo(). */
+/* Resolves the host to listen on. If that fails or takes long, the addresses of the last start are
+ * used, provided that this machine has one of them. Returns 0, or an error of getaddrinfo(). */
 static int find_addresses(const struct host_port *address, const char *option,
                           struct address_list *out)
 {
@@ -194,7 +195,8 @@ static int find_addresses(const struct host_port *address, const char *option,
     return 0;
 }
 
-/* Tells errors that may go away by themselves from those that need another configuration. */
+/* Logs why `address` cannot be bound. Returns -RD_ENO_ADDRESS if the error may go away by itself,
+ * and -RD_ECONFIG if the configuration has to change. */
 static int listener_refuse(const struct host_port *address, const char *option, int error)
 {
     static const struct {
@@ -325,7 +327,8 @@ int listener_new(struct event_base *base, const struct host_port *address, uint3
     }
     *out = listener_open(base, &kind, cb, arg);
     for (int i = 0; i < count; i++) {
-        rd_assert(listener_add(*out, fds[i]) == 0); /* it listens already */
+        /* cannot fail, because the socket already listens */
+        rd_assert(listener_add(*out, fds[i]) == 0);
     }
     return 0;
 }
@@ -396,7 +399,8 @@ bool listener_would_be_local(const struct host_port *address)
     return is_local;
 }
 
-/* Does a socket that is bound to `own` get the packets for `to`? With `any_host`: could it? */
+/* Returns true if a socket bound to `own` receives packets sent to `to`. With `any_host`, only the
+ * address family has to fit. */
 static bool serves(const union ip_address *own, const union ip_address *to, bool any_host)
 {
     const sa_family_t family = own->any.sa_family;
@@ -409,7 +413,8 @@ static bool serves(const union ip_address *own, const union ip_address *to, bool
             evutil_sockaddr_cmp(&own->any, &to->any, 0) == 0);
 }
 
-/* A router may forward an address of another host to any address and port of its family. */
+/* Returns true if a connection to `to` can arrive at a socket bound to one of `owns`. A router may
+ * forward an address of another host to any address and port of its family. */
 static bool reaches(const union ip_address *to, const struct address_list *owns, bool is_same_port)
 {
     const int fd = listener_socket(to, SOCK_DGRAM, 0);
@@ -454,7 +459,8 @@ int listener_try(const struct host_port *address, int type)
     return fd < 0 ? fd : 0;
 }
 
-/* With ip_nonlocal_bind, bind() accepts any IPv4 address, but connect() finds no route from it. */
+/* Tests the address with both bind() and connect(). With ip_nonlocal_bind, bind() accepts any IPv4
+ * address, but connect() finds no route from it. */
 enum listener_presence listener_presence_of(const union ip_address *address)
 {
     union ip_address at = *address;

@@ -28,25 +28,25 @@ enum {
     SHORTAGE_SAID_MS = 60000,
 };
 
-/* All listeners of the process then remember the addresses of their hosts in this book, and use them
- * if the name servers fail. Borrowed until the next call; NULL ends that. */
+/* Makes all listeners of the process remember their hosts' addresses in this book, and use them if
+ * the name servers fail. The book is borrowed until the next call; NULL turns this off. */
 void listener_use_book(struct address_book *remembered);
 
-/* Opens listening TCP sockets (non-blocking, close-on-exec, tuned) on each address of this
- * machine that the host resolves to. Returns how many. Or, after one log line with the name of
- * the option: -RD_ENO_ADDRESS if the address may exist later, -RD_ECONFIG. Port 0: any free
- * port, the same on each address. */
+/* Opens listening TCP sockets (non-blocking, close-on-exec, tuned) on each address of this machine
+ * that the host resolves to, and returns how many. Port 0 means any free port, the same on each
+ * address. After logging an error that names `option`, it returns -RD_ENO_ADDRESS if the address
+ * may exist later, and -RD_ECONFIG otherwise. */
 int listener_bind(const struct host_port *address, const char *option, uint32_t user_timeout_ms,
                   int fds[LISTENER_SOCKETS_MAX]);
-/* The same for UDP. Each packet comes with the address that it was sent to. */
+/* Like listener_bind(), for UDP sockets. Each packet comes with the address that it was sent to. */
 int listener_bind_udp(const struct host_port *address, const char *option,
                       int fds[LISTENER_SOCKETS_MAX]);
 
-/* False: accept no more in this pass of the loop. */
+/* Receives an accepted connection. Returns false to accept no more in this pass of the loop. */
 typedef bool listener_cb(void *arg, int fd, const struct sockaddr *from);
 
-struct listener_kind { /* its listeners report a shortage together */
-    const char *room;  /* in the log */
+struct listener_kind { /* listeners of one kind report a shortage of descriptors together */
+    const char *room;  /* the module name in log lines */
     int backlog;
     mono_ms said;  /* when a shortage was last logged; 0: never */
     bool is_short; /* logged, and not reported as over yet */
@@ -63,39 +63,43 @@ struct listener {
     struct event rest; /* pending during a pause */
 };
 
-/* It has no socket yet, and accepts nothing before listener_start(). */
+/* Creates a listener without sockets. It accepts nothing before listener_start(). */
 struct listener *listener_open(struct event_base *base, struct listener_kind *kind, listener_cb *cb,
                                void *arg);
-/* Takes a bound, non-blocking socket, and listens on it. 0, or -errno: the socket is closed. */
+/* Takes ownership of a bound, non-blocking socket, and listens on it. Returns 0, or -errno after
+ * closing the socket. */
 int listener_add(struct listener *l, int fd);
-/* The listener that members connect to. 0, or an error as listener_bind(). */
+/* Creates the listener that other members connect to. Returns 0, or an error of listener_bind(). */
 int listener_new(struct event_base *base, const struct host_port *address, uint32_t user_timeout_ms,
                  listener_cb *cb, void *arg, struct listener **out);
 void listener_start(struct listener *l);
-/* Stops accepting, or goes on. New connections wait in the backlog meanwhile. Call it after
+/* Pauses or resumes accepting. New connections wait in the backlog meanwhile. Call it after
  * listener_start(). */
 void listener_hold(struct listener *l, bool is_held);
-void listener_accept(struct listener *l, int fd, int most); /* those that wait now on this socket */
-void listener_free(struct listener *l);                     /* NULL is allowed */
+/* accepts up to `most` waiting connections */
+void listener_accept(struct listener *l, int fd, int most);
+void listener_free(struct listener *l); /* NULL is allowed */
 
-/* The addresses in numbers: "127.0.0.1:7400, [::1]:7400". */
+/* Writes the listener's numeric addresses to `text`, such as "127.0.0.1:7400, [::1]:7400". */
 void listener_address(const struct listener *l, char *text, size_t size);
-/* Is it reachable from this host only? */
+/* Returns true if the listener is reachable only from this host. */
 bool listener_is_local(const struct listener *l);
-/* Does this accepted connection come from loopback, or through a Unix socket? */
+/* Returns true if this accepted connection comes from loopback, or through a Unix socket. */
 bool listener_client_is_local(int fd);
-/* As listener_is_local(), for an address that is not bound. Blocks while it resolves the host; false if that fails. */
+/* Returns true if a listener on `address` would be reachable only from this host. Blocks while it
+ * resolves the host, and returns false if that fails. */
 bool listener_would_be_local(const struct host_port *address);
-/* Would connections to `address` fail, although this host listens on `listen`? False if a router
- * can forward them, or a name is unknown. Blocks while it resolves names, if it may. */
+/* Returns true if connections to `address` would not reach a listener on `listen` on this host.
+ * Returns false if a router could forward them, or a name is unknown. With `may_resolve`, it blocks
+ * while it resolves names. */
 bool listener_would_miss(const struct host_port *listen, const char *address, bool may_resolve);
 enum listener_presence { LISTENER_UNKNOWN, LISTENER_PRESENT, LISTENER_ABSENT };
-/* Does this host have the address now? It sends nothing, and does not block. */
+/* Returns whether this host currently has the address. It sends nothing, and does not block. */
 enum listener_presence listener_presence_of(const union ip_address *address);
-/* The same for the addresses of a listener. One of them is enough. */
+/* Returns whether this host still has at least one of the listener's addresses. */
 enum listener_presence listener_presence(const struct listener *l);
-/* Binds a socket of this type, and closes it. 0, or -errno. A name is not tried, because its
- * look-up would block the loop. */
+/* Tests whether a socket of this type can be bound to `address`. Returns 0 or -errno. A host name
+ * passes untested, because its lookup would block the loop. */
 int listener_try(const struct host_port *address, int type);
 
 #endif

@@ -20,7 +20,7 @@ uint64_t log_limit_key_why(uint32_t id, const char *address, int code, const cha
     return log_limit_key(id, address, code == -RD_ETLS ? (int)crc32c(0, why, strlen(why)) : code);
 }
 
-/* The row of the key, or a free one, or the one that was not used for the longest time. */
+/* Returns the row for `key`. A new key gets a free row, or else the least recently used one. */
 static struct log_limit_row *log_limit_row(struct log_limit *h, uint64_t key)
 {
     struct log_limit_row *best = &h->rows[0];

@@ -24,12 +24,13 @@ struct log_limit {
     } rows[LOG_LIMIT_ROWS];
 };
 
-/* A key of the peer (an id, or 0 and an address) and the reason (a code). */
+/* Returns the rate-limiting key for a peer (its id, or 0 and its address) and an error code. */
 uint64_t log_limit_key(uint32_t id, const char *address, int code);
-/* The same. With -RD_ETLS each `why` has a key of its own. */
+/* Like log_limit_key(), but with -RD_ETLS each text in `why` gets its own key. */
 uint64_t log_limit_key_why(uint32_t id, const char *address, int code, const char *why);
 
-/* May the line be logged now? If so, *suppressed is how many were left out since the last one. */
+/* Returns true if the line with this key may be logged now. *suppressed is then the number of lines
+ * left out since the last one. */
 bool log_limit_allows(struct log_limit *h, uint64_t key, mono_ms now, uint32_t *suppressed);
 
 #endif

@@ -10,8 +10,9 @@
  * dynamic program. */
 void modules_exclude(void);
 
-/* A broken openssl.cnf leaves OpenSSL without algorithms. Call these before the first use of them. If the answer is
- * false, `why` gets a sentence with the remedy. */
+/* These return true if OpenSSL can compute hashes, or do TLS, which a broken openssl.cnf prevents.
+ * Otherwise `why` gets a sentence with the remedy. Call them before the first use of the
+ * algorithms. */
 bool modules_can_hash(struct buf *why);
 bool modules_can_tls(struct buf *why);
 

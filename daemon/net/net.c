@@ -30,8 +30,9 @@ static bool net_accepted(void *arg, int fd, const struct sockaddr *from)
     return !net_is_full(n);
 }
 
-/* Called as an event, not inside net_send() or another function that ended the link, because the
- * callee may be in the middle of its own work then. The loop runs the event at once. */
+/* Makes the pending calls of link_down(), failed() and gone(). It runs as an event, and not inside
+ * net_send() or another function that ended the link, because the callee may then be in the middle
+ * of its own work. */
 static void net_report(evutil_socket_t fd, short what, void *arg)
 {
     struct net *n = arg;
@@ -55,7 +56,7 @@ static void net_report(evutil_socket_t fd, short what, void *arg)
     }
 }
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
 int net_open(struct event_base *base, const struct net_config *config, const struct net_ops *ops,
              struct net **out)
@@ -152,8 +153,8 @@ bool net_has_work(const struct net *n)
 
 /* ---- Our hello and the targets ---- */
 
-/* Works on a copy of the lists, because an accepted connection may end others. Ended ones are
- * freed only in net_turn(). */
+/* Rechecks all inbound connections. It iterates over a copy of the lists, because accepting one
+ * connection may end others. Ended ones are freed only in net_turn(). */
 static void net_review_inbound(struct net *n)
 {
     struct inbound *all[NET_STRANGERS_MAX + NET_ACCEPTED_MAX];
@@ -255,7 +256,7 @@ void net_flush(struct net *n)
     }
 }
 
-/* ---- View ---- */
+/* ---- Queries ---- */
 
 bool net_may_connect(const struct net *n, raft_id id)
 {
@@ -264,7 +265,7 @@ bool net_may_connect(const struct net *n, raft_id id)
     return !l || l->state == LINK_UP || !l->has_failed;
 }
 
-/* NULL: no link to this node is up. */
+/* Returns the connection of our link to node `id`, or NULL if that link is not up. */
 static const struct conn *linked_conn(const struct net *n, raft_id id)
 {
     const struct link *l = link_find(n, id);
@@ -289,7 +290,9 @@ const char *net_address(const struct net *n, raft_id id)
     return net_is_connected(n, id) ? link_find(n, id)->address : "";
 }
 
-/* The source address of our own dials may be another one than the one that the others dial. */
+/* Returns a connection that shows a member's IP address, or NULL. For this node it is an inbound
+ * one, because the source address of our own dials may differ from the address that the others
+ * dial. */
 static const struct conn *conn_to(const struct net *n, raft_id id, bool is_self)
 {
     const struct inbound *in = TAILQ_LAST(&n->accepted, inbound_list);

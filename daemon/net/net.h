@@ -42,22 +42,24 @@ struct net;
 
 struct net_ops {
     void *arg;
-    /* Our own hello as it is now. A new connection begins with it, because the last
-     * net_set_hello() may lack changes that are not worth a message to the connected peers. */
+    /* Gets our own hello as it is now. A new connection begins with it, because the last
+     * net_set_hello() may lack changes that did not justify a message to the connected peers. */
     void (*greeting)(void *arg, struct peer_hello *out);
-    /* May we talk to this node? As node_hello_check(). `refusal` comes zeroed; its code is the
-     * return value. Asked again for each connected peer when our hello changes. */
+    /* Decides whether we may talk to this node, as node_hello_check() does. Returns 0 or the code
+     * of `refusal`, which comes zeroed. Called again for each connected peer when our hello
+     * changes. */
     int (*check)(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal);
-    /* The same, as node_copy_check(). May be NULL. */
+    /* Decides whether the peer runs from a copied data directory, as node_copy_check() does. May be
+     * NULL. */
     int (*check_copy)(void *arg, const struct peer_hello *hello, const char *reached,
                       struct peer_refusal *refusal);
-    /* What is the node with this hello, which has passed `check`, to us? As
-     * node_hello_relation(). Asked again when our hello changes. */
+    /* Returns our relation to the sender of a hello that has passed `check`, as
+     * node_hello_relation() does. Called again when our hello changes. */
     enum node_relation (*relation)(void *arg, const struct peer_hello *hello);
     /* An accepted hello: from a new connection in either direction, or a changed one on an old
      * connection. Not called for strangers that dial us. Borrowed. */
     void (*hello)(void *arg, const struct peer_hello *hello);
-    /* One message. The callee takes over what it owns. */
+    /* Delivers one message. The callee takes ownership of its contents. */
     void (*message)(void *arg, raft_id from, struct peer_msg *msg);
     /* Our link to this peer has ended, or messages were dropped from its queue. Several such
      * events may be one call. It is called from the loop, which is woken for it, never from
@@ -79,7 +81,7 @@ struct net_ops {
     /* A member of a cluster has dialled us from this host. `cluster` is NULL if it has sent no hello,
      * because it trusts no certificate of ours. Nothing of this is proven. May be NULL. */
     void (*called)(void *arg, const char *host, const struct uuid *cluster);
-    /* False: this accepted connection is closed before it is read. May be NULL. */
+    /* Returns false to close an accepted connection before it is read. May be NULL. */
     bool (*admits)(void *arg, int fd);
 };
 
@@ -96,13 +98,13 @@ struct net_config {
     struct address_book *book; /* where the members were reached last. Borrowed; may be NULL */
 };
 
-/* 0; or after one log line -RD_ENO_ADDRESS (not an address of this machine, or cannot be
- * resolved), -RD_ECONFIG. */
+/* Creates the network layer and binds its listener. Returns 0, or after logging the error
+ * -RD_ENO_ADDRESS (not an address of this machine, or cannot be resolved) or -RD_ECONFIG. */
 int net_open(struct event_base *base, const struct net_config *config, const struct net_ops *ops,
              struct net **out);
 void net_close(struct net *n);
 
-/* Replaces these two of net_config; `tls` is not NULL. New connections use them at once. Existing
+/* Replaces the TLS settings; `tls` must not be NULL. New connections use them at once. Existing
  * connections are replaced one after the other, because what was trusted before may not be trusted
  * any more. */
 void net_set_tls(struct net *n, struct tls_context *tls, bool plain_too);
@@ -114,7 +116,7 @@ void net_set_tls(struct net *n, struct tls_context *tls, bool plain_too);
  * node is dialled. */
 void net_set_hello(struct net *n, const struct peer_hello *hello);
 
-/* Keeps links to exactly these nodes. Copied. */
+/* Sets the nodes to which links are kept, and closes all other links. The array is copied. */
 void net_set_targets(struct net *n, const struct node_target *targets, uint32_t count);
 
 /* A probe dials an address only to learn which node runs there. It calls nothing of net_ops but
@@ -129,14 +131,15 @@ struct link *net_probe_open(struct net *n, const char *address);
 struct net_found net_probe_result(const struct link *probe);
 void net_probe_close(struct link *probe);
 
-/* Finds out whether the links that are up could be made again in both directions, if this node had
- * these two of net_config. The links themselves stay. */
+/* Starts trial connections that test whether the links that are up could be made again in both
+ * directions with these TLS settings. The links themselves stay. net_tried() returns the
+ * results. */
 void net_try(struct net *n, struct tls_context *tls, bool plain_too);
 enum net_trial {
     NET_TRIAL_PASSED, /* or none is possible, because there is no link */
     NET_TRIAL_OPEN,
     NET_TRIAL_UNREACHED,  /* our dial has failed, and `why` is a borrowed sentence */
-    NET_TRIAL_UNRESOLVED, /* the same, because the peer's name has no address */
+    NET_TRIAL_UNRESOLVED, /* our dial has failed, because the peer's name has no address */
     NET_TRIAL_UNANSWERED, /* the peer has not dialled back */
 };
 enum net_trial net_tried(const struct net *n, raft_id id, const char **why);
@@ -146,21 +149,23 @@ enum net_trial net_tried(const struct net *n, raft_id id, const char **why);
 void net_send(struct net *n, raft_id to, const struct peer_msg *msg);
 /* Writes what is queued, with one writev per peer. */
 void net_flush(struct net *n);
-/* Does steps of handshakes and frees closed connections. Call it once per turn, outside
+/* Advances TLS handshakes and frees closed connections. Call it once per turn, outside
  * callbacks. */
 void net_turn(struct net *n);
-bool net_has_work(const struct net *n); /* the next turn has to begin at once */
+bool net_has_work(const struct net *n); /* true if the next turn has to begin at once */
 
-/* Our dialled link is up, the hello accepted. */
+/* Returns true if our outgoing link to node `id` is up, and our hello was accepted. */
 bool net_is_connected(const struct net *n, raft_id id);
 bool net_may_connect(const struct net *n,
-                     raft_id id);                   /* it is up, or its first dial is under way */
-bool net_is_plain(const struct net *n, raft_id id); /* that link is up, and has no TLS */
-/* The address of that link; "": there is none. */
+                     raft_id id); /* true if the link is up, or has not failed yet */
+bool net_is_plain(const struct net *n, raft_id id); /* true if the link is up without TLS */
+/* Returns the address of our link to node `id`, or "" if that link is not up. */
 const char *net_address(const struct net *n, raft_id id);
-/* The IP address of a member, at which it was dialled. It stays unchanged if there is no link. */
+/* Writes the IP address at which a member was dialled to `host`; with `is_self`, that at which
+ * others dialled this node. `host` stays unchanged if there is no connection. */
 void net_host(const struct net *n, raft_id id, bool is_self, char host[SOCKET_HOST_SIZE]);
-/* Why there is no link, for `status`; "" if there is one. Borrowed until the next call. */
+/* Returns why there is no link to node `id`, for `status`, or "" if the link is up. The text is
+ * borrowed until the next call. */
 const char *net_trouble(const struct net *n, raft_id id);
 
 struct net_stats { /* only the tests read them */
@@ -168,9 +173,10 @@ struct net_stats { /* only the tests read them */
     uint64_t refused_hellos, bad_frames, dropped;
     uint32_t inbound, outbound;
 };
-void net_bound(const struct net *n, char *text, size_t size); /* as listener_address() */
-enum listener_presence net_presence(const struct net *n);     /* as listener_presence() */
-bool net_is_dialled(const struct net *n); /* has a member a connection to this node? */
-bool net_is_local(const struct net *n);   /* as listener_is_local() */
+void net_bound(const struct net *n, char *text, size_t size); /* the listening addresses, as text */
+/* whether this host still has a listening address */
+enum listener_presence net_presence(const struct net *n);
+bool net_is_dialled(const struct net *n); /* true if a member has a connection to this node */
+bool net_is_local(const struct net *n);   /* true if only this host can reach the listener */
 
 #endif

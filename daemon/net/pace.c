@@ -36,22 +36,23 @@ static size_t within(size_t value, size_t least, size_t most)
     return value < least ? least : min_u64(value, most);
 }
 
-/* Were enough bytes acknowledged to measure the speed, over at least one round trip? */
+/* Returns true if enough bytes were acknowledged, over at least one round trip, to measure the
+ * link's speed. */
 static bool is_sample(const struct pace *p, uint64_t bytes, uint64_t took_us, uint32_t trip_us)
 {
     return took_us >= trip_us &&
            ((bytes >= p->window / 4 && took_us >= SAMPLE_MIN_US) || took_us >= SAMPLE_MAX_US);
 }
 
-/* The time that bytes may wait on the way. It is longer for long round trips, because the window
- * grows by this much in each. */
+/* Returns how long bytes may queue on the way, in microseconds. It is longer for long round trips,
+ * because the window grows by this much in each. */
 static uint64_t slack_us(uint32_t trip_us)
 {
     return max_u64(trip_us / 2, PACE_DELAY_MS * (uint64_t)1000);
 }
 
-/* More bytes waited all the time since the last sample, so the acknowledged bytes show the speed
- * of the link. */
+/* Adjusts the window to the link's speed, measured by the bytes acknowledged since the last sample.
+ * Call it only if more bytes were waiting during all that time. */
 static void sample(struct pace *p, const struct pace_sight *sight)
 {
     uint64_t took_us = sight->now_us - p->since_us;

@@ -33,11 +33,12 @@ struct pace {
 
 void pace_init(struct pace *p);
 
-/* Bytes of the bulk lane that may be written to this socket now. */
+/* Returns how many bytes of the bulk lane may be written to this socket now. */
 size_t pace_allowed(struct pace *p, int fd);
 /* Counts the bytes that were written, urgent ones included. */
 void pace_wrote(struct pace *p, size_t size);
-/* Do more bytes wait than could be written? Only then the speed of the link can be measured. */
+/* Records whether more bytes are waiting than may be written. The link's speed can be measured only
+ * while that is so. */
 void pace_is_short(struct pace *p, bool is_short);
 
 /* What the kernel knows about a connection. */
@@ -47,7 +48,8 @@ struct pace_sight {
     size_t out;       /* bytes written and not acknowledged */
     uint32_t trip_us; /* the shortest round trip */
 };
-/* The rule without system calls: returns what pace_allowed() does. */
+/* Updates the window from the kernel's figures, and returns how many bulk bytes may be written now.
+ * This is pace_allowed() without the system calls. */
 size_t pace_look(struct pace *p, const struct pace_sight *sight);
 
 #endif

@@ -49,7 +49,8 @@ static void forget(struct link *l)
     address_book_put(l->net->config.book, &l->name, &(struct address_list){0});
 }
 
-/* The address is forgotten, because otherwise the next failed lookup would bring it back. */
+/* Forgets the remembered address if a successful lookup no longer has it, because otherwise the
+ * next failed lookup would bring it back. */
 void recall_note_addresses(struct link *l)
 {
     if (address_list_has(&l->answer.list, &l->dial.winner)) {
@@ -59,8 +60,8 @@ void recall_note_addresses(struct link *l)
     }
 }
 
-/* An address may go to another node, as that of a container does. Further dials would keep that node
- * from founding its own cluster. */
+/* Forgets the remembered address if the name has left DNS and another node answers there, as
+ * happens with containers. Further dials would keep that node from founding its own cluster. */
 void recall_note_failure(struct link *l)
 {
     l->dial.signs.is_unresolved = l->dial.is_recalled && !l->answer.is_denied;

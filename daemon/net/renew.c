@@ -6,14 +6,15 @@
  * queue, and waits until the one before is up again. Then connections that others dialled are
  * closed, unless their node has dialled again in the meantime. So if the others refuse the new
  * certificates, each NET_RENEWED_MS costs one link, which leaves time to restore the old ones. A
- * peer whose authority is not accepted any more loses its connections without that wait, unless
- * that applies to most peers. While the certificate of either end has expired, the connection is
- * kept, because no other one could be made. */
+ * peer whose CA is not accepted any more loses its connections without that wait, unless that
+ * applies to most peers. While the certificate of either end has expired, the connection is kept,
+ * because no other one could be made. */
 
 #include "base/log.h"
 #include "net/internal.h"
 
-/* Is a link that was replaced not up again, with time left? */
+/* Returns true if a replaced link is not up again yet, and still has time left. Logs an error for a
+ * link whose time has run out. */
 static bool waits(struct net *n)
 {
     struct link *l;
@@ -35,15 +36,16 @@ static bool waits(struct net *n)
     return false;
 }
 
-/* A connection without TLS has proved nothing, so its hello cannot keep it open. */
+/* Returns true if a TLS connection could not be made again, because the certificate of either end
+ * has a fault. A connection without TLS has proved nothing, so its hello cannot keep it open. */
 static bool is_irreplaceable(const struct net *n, const struct conn *c,
                              const struct peer_hello *hello)
 {
     return c->tls && (n->has_tls_fault || (hello && hello->tls.fault != PEER_TLS_SOUND));
 }
 
-/* Replaces one link that is up. True: there are links with old certificates; a link that is not
- * up yet is checked again later. */
+/* Redials one link that is up with old certificates. Returns true if any link still had old
+ * certificates; one that is not up yet is checked again later. */
 static bool renew_link(struct net *n)
 {
     bool found = false;
@@ -89,7 +91,8 @@ static void review_inbound(struct inbound_list *list)
     }
 }
 
-/* Files that refuse most members are probably the wrong ones, and must not cost the majority. */
+/* Returns true if the new TLS files refuse most connected members. They are then probably the wrong
+ * files, and must not cost the majority. */
 static bool refuses_most(const struct net *n)
 {
     const struct link *l;

@@ -45,8 +45,8 @@ struct resolver {
     LIST_HEAD(, lookup) lookups;
 };
 
-/* By default, glibc waits 5 s for a silent name server before it asks the next one, which is longer
- * than raftd dials a new member. This thread asks the next one after 1 s, for the same total time. */
+/* Makes this thread ask the next name server after 1 s of silence, with the same total time.
+ * glibc's default of 5 s is longer than raftd dials a new member. */
 static void shorten_server_wait(void)
 {
     _res.retrans = _res.retry = 0; /* glibc may hand this thread the state of an earlier one */
@@ -56,7 +56,8 @@ static void shorten_server_wait(void)
     }
 }
 
-/* The thread of a lookup. Its write fails if the lookup was abandoned; SIGPIPE is blocked here. */
+/* Resolves one name on its own thread, and writes the result to the pipe. That write fails if the
+ * lookup was abandoned; SIGPIPE is blocked here. */
 static void *lookup_run(void *arg)
 {
     struct lookup_job *job = arg;
@@ -108,7 +109,8 @@ static void lookup_free(struct lookup *lookup)
     mem_free(lookup);
 }
 
-/* Answers the requests. A callback may cancel other requests, or start the next lookup. */
+/* Reads the result of a lookup and answers its requests. A callback may cancel other requests, or
+ * start the next lookup. */
 static void lookup_finished(evutil_socket_t fd, short what, void *arg)
 {
     struct lookup *lookup = arg;
@@ -127,7 +129,8 @@ static void lookup_finished(evutil_socket_t fd, short what, void *arg)
     lookup_free(lookup);
 }
 
-/* Returns NULL if the process has no descriptor or thread left. */
+/* Starts a thread that resolves `name`. Returns NULL if the process has no descriptor or thread
+ * left. */
 static struct lookup *lookup_start(struct resolver *r, const struct host_port *name)
 {
     pthread_t thread;

@@ -19,7 +19,7 @@ struct resolver_request;
 
 struct resolver_answer {
     struct address_list list;
-    const char *why; /* the list is empty; static text. NULL if it is not */
+    const char *why; /* why the list is empty (static text), or NULL */
     bool is_denied;  /* the name servers work, and say that the host has no address */
 };
 
@@ -29,11 +29,12 @@ struct resolver *resolver_new(struct event_base *base);
 /* Cancels all requests. The threads of their lookups end by themselves. */
 void resolver_free(struct resolver *r);
 
-/* The callback may run before this returns; then this returns NULL. The request belongs to the
- * resolver and ends with its callback. */
+/* Resolves `name` and passes the answer to `cb`. Returns the request, which belongs to the resolver
+ * and ends with its callback, or NULL if the callback has already run. */
 struct resolver_request *resolver_ask(struct resolver *r, const struct host_port *name,
                                       resolver_cb *cb, void *arg);
-/* The callback will not be called. The lookup continues, because it cannot be interrupted. */
+/* Cancels a request, so that its callback is not called. The lookup continues, because it cannot be
+ * interrupted. */
 void resolver_cancel(struct resolver_request *request);
 
 #endif

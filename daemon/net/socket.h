@@ -13,18 +13,19 @@ enum {
     SOCKET_TEXT_SIZE = 56, /* the same with brackets and port */
 };
 
-/* Keeps the packets of both ends small enough for each network. Call it before the connection is
- * made, or on the listener. */
+/* Limits the TCP segment size in both directions, so that the packets fit every network. Call it
+ * before the connection is made, or on the listener. */
 int socket_limit_segments(int fd);
-/* Also sets no delay, keepalive, and that a link is dead after user_timeout_ms without an answer.
- * Accepted connections inherit this from their listener. */
+/* Sets the options of a socket between members: the segment limit, no delay, keepalive, and a
+ * timeout of `user_timeout_ms` without an answer. Accepted connections inherit them from their
+ * listener. */
 int socket_tune(int fd, uint32_t user_timeout_ms);
 
-/* "10.0.0.1:7400", "[::1]:7400"; "?" for other families. `host` gets the address without the
- * port, and may be NULL. */
+/* Formats an address as "10.0.0.1:7400" or "[::1]:7400", or "?" for other families. `host` gets the
+ * address without the port, and may be NULL. */
 void socket_text(const struct sockaddr *address, char text[SOCKET_TEXT_SIZE],
                  char host[SOCKET_HOST_SIZE]);
-/* The same for the other end of a socket. That of a Unix socket is "unix". */
+/* Formats the address of a socket's peer as socket_text() does. A Unix socket gives "unix". */
 void socket_peer(int fd, char text[SOCKET_TEXT_SIZE], char host[SOCKET_HOST_SIZE]);
 
 #endif

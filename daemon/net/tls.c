@@ -63,14 +63,14 @@ void tls_allow_http2(struct tls *t)
     rd_assert(SSL_set_app_data(t->ssl, protocols) == 1);
 }
 
-/* ---- Sentences ---- */
+/* ---- Error messages ---- */
 
-/* The sentences depend on the other side: a member or an HTTP client. */
+/* The error phrases for one kind of peer: a member or an HTTP client. */
 struct words {
     const char *plain;             /* the bytes are not TLS */
     const char *alpn;              /* TLS with another protocol inside */
-    const char *unknown_authority; /* it does not know the authority of our certificate */
-    const char *bad_certificate;   /* it refuses our certificate; its reason follows */
+    const char *unknown_authority; /* the peer does not know the CA of our certificate */
+    const char *bad_certificate;   /* the peer refuses our certificate; its reason follows */
 };
 
 static const struct words member_words = {
@@ -109,8 +109,9 @@ static raft_id id_in(const char *uri)
     return slash && units_parse_number(slash + 1, 1, UINT32_MAX, &id) == 0 ? (raft_id)id : 0;
 }
 
-/* Refuses a certificate of an unknown authority. That of a dialled node is named, because another
- * id at a member's address shows a second cluster. */
+/* Records that the peer's certificate is from an unknown CA, and returns -RD_ETLS. For a dialled
+ * node the message has the certificate's name, because another id at a member's address reveals a
+ * second cluster. */
 static int refuse_authority(struct tls *t)
 {
     STACK_OF(X509) *chain = t->end == TLS_DIALS ? SSL_get_peer_cert_chain(t->ssl) : NULL;
@@ -126,7 +127,8 @@ static int refuse_authority(struct tls *t)
     return -RD_ETLS;
 }
 
-/* We refuse the other side's certificate. */
+/* Records why we refuse the peer's certificate, given OpenSSL's verification error. Returns
+ * -RD_ETLS. */
 static int refuse_certificate(struct tls *t, long error)
 {
     switch (error) {
@@ -158,7 +160,7 @@ static bool has_protocol(const struct tls *t)
     return size > 0;
 }
 
-/* An alert came: the other side refuses us. */
+/* Records why the peer refuses us, given the TLS alert that it sent. Returns -RD_ETLS. */
 static int refused_by_alert(struct tls *t, int alert)
 {
     switch (alert) {
@@ -221,8 +223,8 @@ static int refuse_error(struct tls *t, unsigned long error)
 
 /* ---- Steps ---- */
 
-/* The code for a call of OpenSSL that has failed. OpenSSL's error queue was empty before the
- * call. */
+/* Translates a failed OpenSSL call to a negative code, or to 0 at the end of the stream. OpenSSL's
+ * error queue must have been empty before the call. */
 static int code_of(struct tls *t, int rc, int error)
 {
     int code = -ECONNRESET;
@@ -246,15 +248,16 @@ static int code_of(struct tls *t, int rc, int error)
     return code;
 }
 
-/* The third byte of a TLS record is part of its version. In a plain frame below 64 KiB, such as
- * a hello, it is 0, while the first byte may have any value. */
+/* Returns true if these first bytes begin a TLS handshake or alert record. The third byte, a part
+ * of the TLS version, decides: it is 0 in a plain frame below 64 KiB such as a hello, whose first
+ * byte may have any value. */
 static bool is_record(const uint8_t *head, size_t size)
 {
     return (head[0] == TLS_HANDSHAKE || head[0] == TLS_ALERT) && (size < 3 || head[2] != 0);
 }
 
-/* Checks the first bytes before OpenSSL reads them: are they TLS? 0; -EAGAIN: no bytes yet;
- * -RD_ETLS. */
+/* Peeks at the first bytes before OpenSSL reads them. Returns 0 if they are TLS, -RD_ETLS if they
+ * are not, and -EAGAIN if none has arrived. */
 static int look(struct tls *t)
 {
     uint8_t head[3];
@@ -273,7 +276,8 @@ static int look(struct tls *t)
     return 0;
 }
 
-/* A raftd version without TLS closes the connection without an answer. */
+/* Handles a peer that closed the connection during the handshake, as a raftd version without TLS
+ * does. Returns -RD_ETLS if we dialled, and -ECONNRESET otherwise. */
 static int end_of_handshake(struct tls *t)
 {
     t->plain = t->end == TLS_DIALS && !t->looked;

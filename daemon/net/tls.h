@@ -1,19 +1,19 @@
 /* tls.h - TLS 1.3: creates a context from the files of [tls], and sessions from the context.
  *
- * Between members both sides show a certificate, signed by an authority in tls.ca. The name in
- * it is raftd://CLUSTER/ID, so a certificate of another cluster or another node is refused. The
- * id in a hello is compared with it. Sessions are never resumed, and there is no early data.
+ * Between members both sides show a certificate, signed by a CA in tls.ca. The name in it is
+ * raftd://CLUSTER/ID, so a certificate of another cluster or another node is refused. The id in a
+ * hello is compared with it. Sessions are never resumed, and there is no early data.
  *
- * HTTP clients (TLS_SERVES) get the same certificate, and check the host names in it. They need
- * a certificate of their own only with `client_ca`.
+ * HTTP clients (TLS_SERVES) get the same certificate, and check the host names in it. They need a
+ * certificate of their own only with `client_ca`.
  *
  * A session works on a non-blocking descriptor, which stays the caller's. A write to a closed
  * connection raises SIGPIPE, so the process has to ignore that signal.
  *
- * Threads:   loop thread only.
- * Ownership: contexts are counted. Each session holds a reference until it is freed.
- * Secrets:   only OpenSSL has the private key. It is in no buffer and no message of ours.
- * Errors:    0 or a negative code. After a refusal (-RD_ETLS) tls_why() has the sentence. */
+ * Threads: loop thread only.
+ * Ownership: contexts are reference-counted. Each session holds a reference until it is freed.
+ * Secrets: only OpenSSL has the private key. It is in no buffer and no message of ours.
+ * Errors: 0 or a negative code. After a refusal (-RD_ETLS) tls_why() has the sentence. */
 #ifndef RAFTD_NET_TLS_H
 #define RAFTD_NET_TLS_H
 
@@ -30,7 +30,7 @@ enum {
     TLS_URI_SIZE = 256,
 };
 
-/* ---- Context: the certificate of this node, and the authorities that it trusts ---- */
+/* ---- Context: the certificate of this node, and the CAs that it trusts ---- */
 
 struct tls_context;
 
@@ -44,51 +44,61 @@ struct tls_files {
     const char *client_ca; /* HTTP clients need a certificate from it; NULL or "": they need none */
     const char *cluster;   /* name of the cluster, not empty */
     raft_id id;            /* of this node */
-    const struct tls_context *trust; /* its authorities replace `ca` and `client_ca`; may be NULL */
+    const struct tls_context *trust; /* its CAs replace `ca` and `client_ca`; may be NULL */
 };
 
 enum tls_file { TLS_CERT, TLS_KEY, TLS_CA, TLS_CLIENT_CA, TLS_FILES };
 
 struct tls_times { /* seconds since 1970 */
-    /* Of this node's certificate and of those between it and the authority. */
+    /* The validity of this node's certificate together with its intermediate certificates. */
     int64_t cert_from, cert_until;
     int64_t ca_from, ca_until;           /* of the CA that expires first */
     int64_t last_ca_from, last_ca_until; /* of the CA that expires last */
 };
 
-/* Reads and checks the files. The certificate has to name this node, to allow both ends of a
- * connection, and to be signed by an authority in `ca`. The key has to belong to it, to have no
- * password, and must not be readable by every user. Expiry is not checked. 0; or -RD_ECONFIG,
- * with the wrong file in `which`, and a sentence without a full stop appended to `why`. */
+/* Creates a context from the PEM files. The certificate has to name this node, allow both ends of a
+ * connection, and be signed by a CA in `ca`. The key has to belong to it, have no password, and not
+ * be readable by every user. Expiry is not checked. Returns 0, or -RD_ECONFIG with the wrong file
+ * in `which` and a sentence without a full stop appended to `why`. */
 int tls_context_new(const struct tls_files *files, struct tls_context **out, enum tls_file *which,
                     struct buf *why);
-/* The node id in the name of that certificate, of any cluster. 0: none. It verifies nothing. */
+/* Returns the node id named in the certificate at `cert_path`, for any cluster, or 0 if there is
+ * none. Verifies nothing. */
 raft_id tls_node_id(const char *cert_path);
 struct tls_context *tls_context_ref(struct tls_context *x);
 void tls_context_unref(struct tls_context *x); /* NULL is allowed */
-/* Was it created from the same certificates? (The key follows from the certificate.) */
+/* Returns true if both contexts were created from the same certificates, and so with the same
+ * key. */
 bool tls_context_equals(const struct tls_context *a, const struct tls_context *b);
-/* Differs if the content of the file does. 0: `x` is NULL, or has no such file. */
+/* Returns a hash of the content of one of the context's files, or 0 if `x` is NULL or has no such
+ * file. */
 uint64_t tls_context_digest(const struct tls_context *x, enum tls_file file);
 struct tls_times tls_context_times(const struct tls_context *x);
 bool tls_context_has_signer_of(const struct tls_context *x, const struct tls_context *other);
-/* Does the certificate of `other` have a host name or an address that this one lacks? */
+/* Returns true if the certificate of `other` has a host name or an address that the certificate of
+ * `x` lacks. */
 bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_context *other);
-bool tls_context_is_prepared(const struct tls_context *x); /* TLS_PREPARED; NULL is allowed */
-/* Would peers with the same authorities refuse the certificate now? Returns the reason, or NULL. */
+/* true if it has TLS_PREPARED; NULL is allowed */
+bool tls_context_is_prepared(const struct tls_context *x);
+/* Returns why peers with the same CAs would refuse our certificate now, or NULL if they would
+ * accept it. */
 const char *tls_context_refused_now(const struct tls_context *x);
-/* What a hello says of it at this time, in seconds since 1970. The mode is left to the caller. */
+/* Returns the certificate information for our hello at the time `now`, in seconds since 1970. The
+ * caller sets the mode. */
 struct peer_tls tls_context_told(const struct tls_context *x, int64_t now);
-/* Is its key useless for TLS 1.3? Then this appends a sentence without a full stop. */
+/* Returns true if TLS 1.3 cannot use the private key, and then appends a sentence without a full
+ * stop to `why`. */
 bool tls_context_has_useless_key(const struct tls_context *x, struct buf *why);
-/* Does TLS_CA or TLS_CLIENT_CA admit more than it seems to? Then this appends such a sentence. */
+/* These return true if the file TLS_CA or TLS_CLIENT_CA admits more than it seems to: it has a
+ * revocation list, which raftd ignores, or a CA together with its parent. They then append a
+ * sentence without a full stop to `why`. */
 bool tls_context_ignores_revocations(const struct tls_context *x, enum tls_file file,
                                      struct buf *why);
 bool tls_context_has_needless_root(const struct tls_context *x, enum tls_file file,
                                    struct buf *why);
 
-/* Do clients written in Go accept certificates of a cluster with this name? They refuse a
- * certificate if the host part of one of its URIs could not be a host name. */
+/* Returns true if the cluster name is also a valid host name. Clients written in Go refuse a
+ * certificate if the host part of one of its URIs is not. */
 bool tls_name_is_host(const char *cluster);
 
 /* ---- Session ---- */
@@ -103,11 +113,12 @@ struct tls;
 
 struct tls *tls_new(struct tls_context *x, int fd, enum tls_end end);
 void tls_destroy(struct tls *t); /* NULL is allowed. A static libssl has the name tls_free. */
-/* Before the handshake of TLS_SERVES: ALPN chooses h2 if the client does not offer http/1.1. */
+/* Lets ALPN choose h2 if the client does not offer http/1.1. Call it before the handshake of a
+ * TLS_SERVES session. */
 void tls_allow_http2(struct tls *t);
 
-/* Continues the handshake. 0: done. -EAGAIN: wait for the descriptor. -RD_ETLS; -ECONNRESET: an
- * accepted connection has ended; other -errno. */
+/* Continues the handshake. Returns 0 when it is done, -EAGAIN to wait for the descriptor, -RD_ETLS,
+ * -ECONNRESET if an accepted connection has ended, or another -errno. */
 int tls_handshake(struct tls *t);
 /* As recv() and send(), but they return a negative code instead of setting errno. 0 from
  * tls_read() is the end of the stream. Call tls_read() until it returns -EAGAIN, or while
@@ -117,27 +128,33 @@ ssize_t tls_read(struct tls *t, void *data, size_t size);
 ssize_t tls_write(struct tls *t, const void *data, size_t size);
 bool tls_pending(const struct tls *t);
 bool tls_is_amid_record(const struct tls *t); /* only a part of a record has arrived */
-/* The last -EAGAIN has to wait until the descriptor is writable; otherwise until it is readable. */
+/* Returns true if the last -EAGAIN waits for the descriptor to become writable, and false if for
+ * readable. */
 bool tls_wants_write(const struct tls *t);
-/* Call this when nothing more will be written. It may fail, because frames show their own end. */
+/* Sends the TLS shutdown alert, when nothing more will be written. A failure is ignored, because
+ * frames show their own end. */
 void tls_finish(struct tls *t);
 
-/* After -RD_ETLS: what the other side did, as a phrase after its name: "shows no certificate". */
+/* Returns what the peer did wrong after -RD_ETLS, as a phrase that follows its name: "shows no
+ * certificate". */
 const char *tls_why(const struct tls *t);
 struct peer_signs tls_signs(const struct tls *t);
-/* Did the other side not speak TLS at all? Then it may understand plain text. */
+/* Returns true if the peer did not speak TLS at all, and so may understand plain text. */
 bool tls_is_plain(const struct tls *t);
-/* Has a raftd dialled, and refused our certificate because it has another authority? */
+/* Returns true if a raftd has dialled us and refused our certificate, because it trusts another
+ * CA. */
 bool tls_is_foreign(const struct tls *t);
-/* Are these the first bytes of a raftd that dials with TLS? Other clients offer other protocols. */
+/* Returns true if these are the first bytes of a raftd that dials with TLS. Other clients offer
+ * other ALPN protocols. */
 bool tls_is_dial_of_member(const uint8_t *data, size_t size);
 
-raft_id tls_peer_id(const struct tls *t); /* that its certificate names, in any cluster; 0: none */
-/* After the handshake: does the certificate name this node of our cluster? 0; or
- * -RD_EWRONG_CLUSTER, -RD_EINVALID, with a phrase that follows the peer's name. */
+raft_id tls_peer_id(const struct tls *t); /* the id in its certificate, of any cluster; 0 if none */
+/* Checks, after the handshake, that the peer's certificate names node `id` of our cluster. Returns
+ * 0, or -RD_EWRONG_CLUSTER or -RD_EINVALID with a phrase in `why` that follows the peer's name. */
 int tls_peer_check(const struct tls *t, raft_id id, char *why, size_t why_size);
-/* Does another context accept the peer's certificate, too? True before the end of the handshake.
- * Expiry counts only for HTTP clients, so that a reload does not cut off all members at once. */
+/* Returns true if the context `x` also accepts the peer's certificate, or the handshake is not
+ * finished. Expiry counts only for HTTP clients, so that a reload does not cut off all members at
+ * once. */
 bool tls_is_accepted_by(const struct tls *t, const struct tls_context *x);
 
 #endif

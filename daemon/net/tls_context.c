@@ -20,7 +20,7 @@
 
 enum {
     TLS_CHAIN_MAX = 16 * 1024, /* bytes of certificates that a stranger may send */
-    TLS_DEPTH_MAX = 4,         /* authorities between a node's certificate and tls.ca */
+    TLS_DEPTH_MAX = 4,         /* intermediate CAs between a node's certificate and tls.ca */
 };
 
 /* ---- Errors ---- */
@@ -32,8 +32,8 @@ static const char *openssl_reason(void)
     return text ? text : "it is not a valid PEM file";
 }
 
-/* raftd opens the file first, because OpenSSL's message for a missing file does not help. -1
- * after an error. */
+/* Opens a regular file for reading. Returns the descriptor, or -1 with a message in `why`. raftd
+ * opens the file itself, because OpenSSL's message for a missing file does not help. */
 static int file_open(const char *path, struct buf *why)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -73,7 +73,8 @@ static int file_digest(const char *path, uint64_t *digest, struct buf *why)
 
 /* ---- The three files ---- */
 
-/* If raftd ran beside the mark, raftctl init could later replace the identity of a member. */
+/* Returns -RD_ECONFIG if an interrupted raftctl command has left the file UNFINISHED beside the
+ * certificate. If raftd ran anyway, raftctl init could later replace the identity of a member. */
 static int check_finished(const char *cert, struct buf *why)
 {
     const char *slash = strrchr(cert, '/');
@@ -103,7 +104,7 @@ static int load_cert(struct tls_context *x, const struct tls_files *files, struc
     return 0;
 }
 
-/* raftd cannot ask for a password. */
+/* Refuses OpenSSL's request for a password, because raftd cannot ask for one. */
 int tls_no_password(char *text, int size, int writing, void *asked)
 {
     (void)text;
@@ -155,8 +156,8 @@ static int check_key_mode(const char *path, struct buf *why)
     return 0;
 }
 
-/* While raftctl renews the certificate, the file has the old key and the new one. Returns 1 as
- * OpenSSL does, if a key belongs to the certificate. */
+/* Loads the private key in `path` that belongs to the certificate, and returns 1 if there is one.
+ * While raftctl renews the certificate, the file has both the old and the new key. */
 static int use_matching_key(SSL_CTX *ctx, const char *path)
 {
     BIO *file = BIO_new_file(path, "r");
@@ -262,8 +263,8 @@ static bool is_authority(const SSL_CTX *ctx, const X509 *cert)
     return is_among;
 }
 
-/* Signatures are verified again only if the chain has lost an authority or has expired. Those of
- * thousands of connections would block the loop. */
+/* Verifies the signatures again only if the chain has expired or lost a trusted CA, because
+ * verifying those of thousands of connections would block the loop. */
 bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_end end)
 {
     const SSL_CTX *ctx = end == TLS_SERVES ? x->web : x->ctx;
@@ -285,9 +286,9 @@ bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_e
     return error == X509_V_OK;
 }
 
-/* Verifies our certificate as a peer does. `now`: checks the expiry, too. At the start it is not
- * checked: with a wrong clock or an expired certificate raftd starts all the same, and can get
- * another one later. */
+/* Verifies our own certificate as a peer would, and returns OpenSSL's X509_V_... result. Expiry is
+ * checked only with `now`, and not at the start: raftd also starts with a wrong clock or an expired
+ * certificate, and can get another one later. */
 static int verify(const struct tls_context *x, bool now)
 {
     X509 *cert = SSL_CTX_get0_certificate(x->ctx);
@@ -306,7 +307,8 @@ const char *tls_context_refused_now(const struct tls_context *x)
     return error == X509_V_OK ? NULL : X509_verify_cert_error_string(error);
 }
 
-/* An authority that has expired may be one that signs nothing any more. */
+/* An expired CA counts as a fault only if our certificate depends on it, because it may no longer
+ * sign anything. */
 struct peer_tls tls_context_told(const struct tls_context *x, int64_t now)
 {
     struct peer_tls told = x->told;
@@ -358,8 +360,8 @@ static int check_name(const struct tls_context *x, const struct tls_files *files
 static unsigned char member_protocol[] = "\x07" TLS_ALPN;
 static unsigned char web_protocol[] = "\x08" TLS_ALPN_WEB;
 
-/* On the accepting side: accepts only our protocol. If the other side offers none,
- * tls_handshake() finds out. */
+/* Selects our ALPN protocol on the accepting side, and refuses all others. If the peer offers none,
+ * tls_handshake() detects that. */
 static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *out_size,
                            const unsigned char *offered, unsigned int offered_size, void *arg)
 {
@@ -399,8 +401,8 @@ static void require_certificate(SSL_CTX *ctx)
     rd_assert(X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), TLS_TRUST_FLAGS) == 1);
 }
 
-/* Has the same certificate as the context for members, and those between it and the authority.
- * Buffers are freed while they are empty, because many HTTP clients are idle most of the time. */
+/* Creates the OpenSSL context for HTTP clients, with the same certificate chain as that for
+ * members. It frees empty buffers, because many HTTP clients are idle most of the time. */
 static void open_web_context(struct tls_context *x)
 {
     STACK_OF(X509) *chain = NULL;

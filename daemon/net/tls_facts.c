@@ -1,4 +1,4 @@
-/* What a context says about its files: their times, their authorities, and what is doubtful. */
+/* Facts about a context's files: their validity times, their CAs, and questionable contents. */
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <time.h>
@@ -8,7 +8,7 @@
 #include "base/mono.h"
 #include "net/tls_internal.h"
 
-/* ---- Authorities ---- */
+/* ---- CAs ---- */
 
 uint64_t tls_authority_id(const X509 *authority)
 {
@@ -21,7 +21,7 @@ X509 *tls_issuer_of(X509 *cert, const STACK_OF(X509) * known)
 {
     X509 *found = NULL;
 
-    /* Two authorities may have one name, so the signature decides. */
+    /* Two CAs may have the same name, so the signature decides. */
     for (int i = 0; !found && i < sk_X509_num(known); i++) {
         X509 *ca = sk_X509_value(known, i);
 
@@ -39,7 +39,7 @@ static X509_STORE *store_of(const struct tls_context *x, enum tls_file file)
     return SSL_CTX_get_cert_store(file == TLS_CLIENT_CA ? x->web : x->ctx);
 }
 
-/* Free the result by free_all(). */
+/* Returns all CA certificates of one of the context's files. Free the result with free_all(). */
 static STACK_OF(X509) * authorities_in(const struct tls_context *x, enum tls_file file)
 {
     STACK_OF(X509) *all = X509_STORE_get1_all_certs(store_of(x, file));
@@ -122,7 +122,7 @@ struct tls_times tls_context_times(const struct tls_context *x)
     return x->times;
 }
 
-/* ---- Successors ---- */
+/* ---- Comparing an old and a new context ---- */
 
 bool tls_context_has_signer_of(const struct tls_context *x, const struct tls_context *other)
 {
@@ -139,10 +139,10 @@ bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_co
     return lacks;
 }
 
-/* ---- Doubts ---- */
+/* ---- Questionable contents ---- */
 
-/* Which keys can sign depends on the version of OpenSSL and on its configuration. So a server
- * answers a client in memory. */
+/* Returns true if our key can sign a TLS 1.3 handshake. That depends on OpenSSL's version and
+ * configuration, so it is tested with a handshake in memory. */
 static bool can_sign(const struct tls_context *x)
 {
     SSL *client = SSL_new(x->ctx), *server = SSL_new(x->ctx);
@@ -187,7 +187,8 @@ static bool has_revocations(const STACK_OF(X509_OBJECT) * all)
     return false;
 }
 
-/* OpenSSL 4 deprecates the function that lends the objects, and 3.0 lacks the one that copies them. */
+/* Returns true if the store has a certificate revocation list. OpenSSL 4 deprecates the function
+ * that lends the objects, and 3.0 lacks the one that copies them. */
 static bool store_has_revocations(X509_STORE *store)
 {
 #if OPENSSL_VERSION_MAJOR >= 4

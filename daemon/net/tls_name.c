@@ -14,7 +14,8 @@
 
 #define TLS_SCHEME "raftd://"
 
-/* Has the URI only characters that can be compared and printed? */
+/* Returns true if the text is a raftd:// URI that fits our buffers and has only printable ASCII
+ * characters. */
 static bool is_plain_uri(const unsigned char *text, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
@@ -87,7 +88,7 @@ void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE])
     prefix[size] = 0;
 }
 
-/* Checks what crypto/x509 of Go checks. */
+/* Applies the same rules as Go's crypto/x509. */
 bool tls_name_is_host(const char *cluster)
 {
     bool in_label = false;
@@ -126,7 +127,8 @@ static GENERAL_NAMES *names_of(const X509 *cert)
     return cert ? X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL) : NULL;
 }
 
-/* False: it is neither a host name nor an IP address. */
+/* Writes a certificate's alternative name as text. Returns false if it is neither a host name nor
+ * an IP address. */
 static bool host_text(const GENERAL_NAME *name, char text[UNITS_HOST_SIZE])
 {
     if (name->type == GEN_DNS) {

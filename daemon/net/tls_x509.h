@@ -7,37 +7,37 @@
 
 #include "net/tls.h"
 
-/* Each certificate in a file of authorities is trusted by itself, also an intermediate one. */
+/* Each certificate in a file of CAs is trusted by itself, even an intermediate one. */
 #define TLS_TRUST_FLAGS X509_V_FLAG_PARTIAL_CHAIN
 
 uint64_t tls_authority_id(const X509 *authority); /* a hash of its public key; never 0 */
-/* The certificate among `known` that has signed `cert`, or NULL. Borrowed. */
+/* Returns the certificate among `known` that has signed `cert` (borrowed), or NULL. */
 X509 *tls_issuer_of(X509 *cert, const STACK_OF(X509) * known);
 
-/* The URI of the certificate that begins with raftd://, or "" if there is none or more than one. */
+/* Writes the certificate's raftd:// URI to `uri`, or "" if it has none or more than one. */
 void tls_name_of(X509 *cert, char uri[TLS_URI_SIZE]);
-/* Appends the host names and addresses of `cert` that `except` lacks. Each may be NULL. False: there
- * are none. */
+/* Appends the host names and addresses that `cert` has and `except` lacks, separated by `between`.
+ * Either certificate may be NULL. Returns false if there are none. */
 bool tls_put_hosts(const X509 *cert, const X509 *except, const char *between, struct buf *out);
 bool tls_is_future(const ASN1_TIME *when); /* false also if it is no valid time */
-bool tls_is_prepared(const X509 *cert);    /* has it TLS_PREPARED? */
-/* "raftd://CLUSTER/", with %XX for characters that are not allowed in a URI. */
+bool tls_is_prepared(const X509 *cert);    /* true if its subject has TLS_PREPARED */
+/* Writes "raftd://CLUSTER/" to `prefix`, with %XX for characters that are not allowed in a URI. */
 void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE]);
 
-/* For OpenSSL, which would otherwise ask on the terminal. Sets the bool at `asked`, unless that is
- * NULL. */
+/* A password callback that always fails, so that OpenSSL does not prompt on the terminal. Sets the
+ * bool at `asked`, unless that is NULL. */
 int tls_no_password(char *text, int size, int writing, void *asked);
 
 struct tls_objects {        /* borrowed */
-    STACK_OF(X509) * chain; /* the node's certificate, then those between it and the authority */
+    STACK_OF(X509) * chain; /* the node's certificate, then the intermediate ones */
     EVP_PKEY *key;
     STACK_OF(X509) * ca;
     const char *cluster;
     raft_id id;
 };
 
-/* As tls_context_new(), with the same checks, but not for TLS_SERVES. NULL: a phrase was appended
- * to `why`. */
+/* Creates a context from OpenSSL objects, with the checks of tls_context_new(). It cannot serve
+ * HTTP clients. Returns NULL after appending the reason to `why`. */
 struct tls_context *tls_context_from(const struct tls_objects *from, struct buf *why);
 
 #endif

@@ -20,7 +20,7 @@ enum tunnel_state {
     TUNNEL_SHAKES,
     TUNNEL_OPEN,
     TUNNEL_REFUSED, /* it has ended, and the client has to get the alert */
-    TUNNEL_BROKEN,  /* it has ended without one */
+    TUNNEL_BROKEN,  /* it has ended without an alert */
     TUNNEL_LINGERS, /* the server has let go; what the client still sends is ignored */
 };
 
@@ -92,7 +92,8 @@ static void log_refused(struct tunnel *t, const char *why)
     }
 }
 
-/* OpenSSL has sent its alert by now. */
+/* Ends a tunnel after an error and logs it. OpenSSL has already sent its alert, and a client
+ * without TLS gets the plain answer. */
 static void fail(struct tunnel *t, int code)
 {
     const char *answer = t->all->plain_answer;
@@ -144,8 +145,8 @@ static void discard_cb(evutil_socket_t fd, short what, void *tunnel)
     }
 }
 
-/* A plain close would reset the connection if the client still sends, and the reset would destroy the
- * last bytes. */
+/* Lets an established tunnel linger until the client closes. A plain close would reset the
+ * connection if the client still sends, and the reset would destroy the last bytes. */
 void tunnel_let_go(struct tunnel *t)
 {
     struct tunnels *ts = t->all;
@@ -182,7 +183,8 @@ static bool can_read(const struct tunnel *t)
     return t->state == TUNNEL_OPEN && !t->in_ended;
 }
 
-/* A read wants to write only if the client asks for answers of TLS itself, and takes none. */
+/* Fails the tunnel if a read needs to write, which happens only if the client requests TLS-level
+ * answers and does not read them. */
 ssize_t tunnel_read(struct tunnel *t, uint8_t *data, size_t size)
 {
     size_t done = 0;
@@ -222,7 +224,7 @@ ssize_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t size)
     return t->state == TUNNEL_OPEN ? (ssize_t)done : -EPIPE;
 }
 
-/* ---- The handshake: each turn does a few steps, because they take time of the loop ---- */
+/* ---- The handshake. Each turn does only a few steps, because they are slow ---- */
 
 static void shake_cb(evutil_socket_t fd, short what, void *tunnel)
 {
@@ -283,7 +285,7 @@ struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *a
     return t;
 }
 
-/* ---- All of them ---- */
+/* ---- The set of tunnels ---- */
 
 struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,
                             const char *plain_answer, bool has_http2)

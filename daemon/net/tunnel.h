@@ -28,31 +28,36 @@ enum {
 struct tunnels; /* all tunnels of one server */
 struct tunnel;
 
-/* `plain_answer` (static text) is the answer to clients without TLS. The context is counted. */
+/* Creates the set of TLS tunnels for one server, with its own reference to `tls`. `plain_answer`
+ * (static text) is sent to clients that do not speak TLS. */
 struct tunnels *tunnels_new(struct event_base *base, struct tls_context *tls,
                             const char *plain_answer, bool has_http2);
-/* NULL is allowed. The server must have let go of all tunnels. Those that linger are closed. */
+/* Frees the set, which may be NULL, and closes the tunnels that linger. The server must have
+ * released all tunnels. */
 void tunnels_free(struct tunnels *ts);
-/* For new tunnels. Ends the open ones whose client it does not accept. */
+/* Sets the context for new tunnels, and ends the open ones whose client it does not accept. */
 void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls);
 
 /* Begins the handshake on `fd`, which is non-blocking. `changed` runs when the handshake is over, and
  * when the tunnel ends by itself. It must not call tunnel_let_go(). */
 struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg);
-/* No event of the server may be pending on the socket. What it has written is still delivered. */
+/* Releases a tunnel, which closes once the written bytes are delivered. No event of the server may
+ * be pending on the socket. */
 void tunnel_let_go(struct tunnel *t);
 
 bool tunnel_is_shaking(const struct tunnel *t);
-/* After the handshake. They return a number of bytes, or -EAGAIN. Each error ends the tunnel: then a
- * read returns 0, and a write -EPIPE. The bytes that a write has not taken must come again. */
+/* These read and write after the handshake, and return a number of bytes or -EAGAIN. Any error ends
+ * the tunnel; a read then returns 0, and a write -EPIPE. Bytes that a write has not taken must be
+ * passed again. */
 ssize_t tunnel_read(struct tunnel *t, uint8_t *data, size_t size);
 ssize_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t size);
 bool tunnel_has_pending(
     const struct tunnel *t); /* a read has a result, even if the socket is idle */
 
-/* Does steps of handshakes. Call it once per turn, outside callbacks. */
+/* Advances a few waiting TLS handshakes by one step each. Call it once per turn, outside
+ * callbacks. */
 void tunnels_turn(struct tunnels *ts);
-bool tunnels_has_work(const struct tunnels *ts); /* the next turn has to begin at once */
+bool tunnels_has_work(const struct tunnels *ts); /* true if the next turn has to begin at once */
 
 struct tunnels_stats {
     uint64_t refused; /* refused connections */

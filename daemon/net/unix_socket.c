@@ -46,7 +46,8 @@ static int check_directory(const struct unix_socket_config *config)
                   config->option);
 }
 
-/* The file at the path may be left from a raftd that was killed, or be in use. */
+/* Removes a stale socket file that a killed raftd left at the path. Returns an error if the file is
+ * in use, or is no socket. */
 static int clear_path(const struct unix_socket_config *config, const struct sockaddr_un *address)
 {
     struct stat st;
@@ -78,7 +79,8 @@ static int clear_path(const struct unix_socket_config *config, const struct sock
     return 0;
 }
 
-/* No client can connect before this: the kernel refuses until listen(). */
+/* Sets the mode of the socket file. No client can connect before that, because the kernel refuses
+ * connections until listen(). */
 static int set_access(const struct unix_socket_config *config)
 {
     if (chmod(config->path, (mode_t)config->mode)) {

@@ -28,7 +28,7 @@ struct unix_socket_file {
 int unix_socket_bind(const struct unix_socket_config *config, struct unix_socket_file *file,
                      int *fd);
 
-/* Removes the file, unless another process has replaced it. */
+/* Removes the socket's file, unless another process has replaced it. */
 void unix_socket_remove(const struct unix_socket_file *file);
 
 #endif
