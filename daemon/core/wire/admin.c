@@ -13,30 +13,59 @@
 static_assert(FRAME_HEAD + FRAME_HEADER_MAX + STATE_VALUE_MAX <= FRAME_ADMIN_MAX,
               "a request fits its frame");
 
+/* The fields that are copied unchanged, as X(name in admin.proto, name in our struct). A new text
+ * or blob also needs its limit in request_check(). */
+/* clang-format off */
+#define REQUEST_NUMBERS(X) \
+    X(id, id) X(timeout_ms, timeout_ms) X(stale, stale) \
+    X(limit, limit) X(member_id, member_id) X(learner, learner) \
+    X(no_wait, no_wait) X(force, force) X(replaces, replaces) \
+    X(keys_only, keys_only) X(lease, lease) X(unless_held, unless_held) \
+    X(ttl_ms, ttl_ms) X(prefix, prefix) X(progress, progress) \
+    X(yields, yields) X(runs, runs) X(unfit, unfit) \
+    X(note_flags, note_flags) X(setup, setup) X(confirms, confirms) \
+    X(reason, reason) X(grace_ms, grace_ms) X(timed, timed) \
+    X(starting, starting) X(start_ms, start_ms) X(failing_ms, failing_ms) \
+    X(will_force, will_force) X(linger_ms, linger_ms)
+#define REQUEST_TEXTS(X) \
+    X(command, command) X(address, address) X(text, text)
+#define REQUEST_BLOBS(X) \
+    X(units, units) X(parts, parts) X(facts, facts) \
+    X(public_why, public_why) X(from, from) X(lock, lock)
+#define RUN_NUMBERS(X) \
+    X(id, id) X(every_ms, every_ms) X(fired_ms, fired_ms) \
+    X(elapsed_ms, elapsed_ms) X(retry, retry) X(status, status) \
+    X(monthly, monthly) X(not_started, not_started)
+/* clang-format on */
+
+/* These expand the lists. `m` points to the protobuf message, and `r` to our struct. */
+#define ENCODE_NUMBER(wire, ours) m->wire = r->ours;
+#define DECODE_NUMBER(wire, ours) r->ours = m->wire;
+#define ENCODE_TEXT(wire, ours) m->wire = field_text(r->ours, sizeof r->ours);
+#define DECODE_TEXT(wire, ours) field_copy_text(&m->wire, r->ours);
+#define ENCODE_BLOB(wire, ours) m->wire = blob_view(r->ours);
+#define DECODE_BLOB(wire, ours) r->ours = field_copy_blob(m->wire.data, m->wire.len);
+#define FORGET_BLOB(wire, ours) r->ours = NULL;
+#define UNREF_BLOB(wire, ours) blob_unref(r->ours);
+
 struct admin_request admin_request_take(struct admin_request *r)
 {
     const struct admin_request taken = *r;
 
-    r->key = r->value = r->from = r->lock = r->cgroup = r->units = r->parts = r->facts = NULL;
-    r->public_why = NULL;
+    REQUEST_BLOBS(FORGET_BLOB);
+    r->key = r->value = r->cgroup = NULL;
     r->conditions = NULL;
     return taken;
 }
 
 void admin_request_done(struct admin_request *r)
 {
-    const struct admin_request taken = admin_request_take(r);
-
-    blob_unref(taken.key);
-    blob_unref(taken.value);
-    blob_unref(taken.from);
-    blob_unref(taken.lock);
-    blob_unref(taken.cgroup);
-    blob_unref(taken.units);
-    blob_unref(taken.parts);
-    blob_unref(taken.facts);
-    blob_unref(taken.public_why);
-    mem_free(taken.conditions);
+    REQUEST_BLOBS(UNREF_BLOB);
+    blob_unref(r->key);
+    blob_unref(r->value);
+    blob_unref(r->cgroup);
+    mem_free(r->conditions);
+    (void)admin_request_take(r); /* clears the pointers */
 }
 
 void admin_reply_done(struct admin_reply *r)
@@ -86,33 +115,18 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
     return 0;
 }
 
-static Raftd__Admin__Run *run_view(const struct admin_run *run, Raftd__Admin__Run *m)
+static Raftd__Admin__Run *run_view(const struct admin_run *r, Raftd__Admin__Run *m)
 {
     raftd__admin__run__init(m);
-    m->id = run->id;
-    m->every_ms = run->every_ms;
-    m->fired_ms = run->fired_ms;
-    m->elapsed_ms = run->elapsed_ms;
-    m->retry = run->retry;
-    m->status = run->status;
-    m->monthly = run->monthly;
-    m->not_started = run->not_started;
-    return run->id ? m : NULL;
+    RUN_NUMBERS(ENCODE_NUMBER);
+    return r->id ? m : NULL;
 }
 
-static struct admin_run run_build(const Raftd__Admin__Run *m)
+static void run_build(const Raftd__Admin__Run *m, struct admin_run *r)
 {
-    if (!m || !m->id) {
-        return (struct admin_run){0};
+    if (m && m->id) {
+        RUN_NUMBERS(DECODE_NUMBER);
     }
-    return (struct admin_run){.id = m->id,
-                              .every_ms = m->every_ms,
-                              .fired_ms = m->fired_ms,
-                              .elapsed_ms = m->elapsed_ms,
-                              .monthly = m->monthly != 0,
-                              .retry = m->retry != 0,
-                              .status = m->status,
-                              .not_started = m->not_started != 0};
 }
 
 static ProtobufCBinaryData blob_view(const struct blob *b)
@@ -120,81 +134,45 @@ static ProtobufCBinaryData blob_view(const struct blob *b)
     return b ? field_view(b->data, b->size) : field_view(NULL, 0);
 }
 
-/* A codec, with one line for each field. */
 int admin_request_encode(const struct admin_request *r, struct buf *out)
 {
-    Raftd__Admin__Request m;
+    Raftd__Admin__Request message, *m = &message;
     Raftd__Admin__Run run;
     size_t value_size = r->value ? r->value->size : 0;
 
-    raftd__admin__request__init(&m);
-    m.id = r->id;
-    m.command = field_text(r->command, sizeof r->command);
-    m.timeout_ms = r->timeout_ms;
+    raftd__admin__request__init(m);
+    REQUEST_NUMBERS(ENCODE_NUMBER);
+    REQUEST_TEXTS(ENCODE_TEXT);
+    REQUEST_BLOBS(ENCODE_BLOB);
     if (r->key) {
-        m.key_presence_case = RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY;
-        m.key = blob_view(r->key);
+        m->key_presence_case = RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY;
+        m->key = blob_view(r->key);
     }
-    m.has_value = r->value != NULL;
+    m->has_value = r->value != NULL;
     if (r->if_revision_set) {
-        m.if_revision_presence_case = RAFTD__ADMIN__REQUEST__IF_REVISION_PRESENCE_IF_REVISION;
-        m.if_revision = r->if_revision;
+        m->if_revision_presence_case = RAFTD__ADMIN__REQUEST__IF_REVISION_PRESENCE_IF_REVISION;
+        m->if_revision = r->if_revision;
     }
     if (r->fence_set) {
-        m.fence_presence_case = RAFTD__ADMIN__REQUEST__FENCE_PRESENCE_FENCE;
-        m.fence = r->fence;
+        m->fence_presence_case = RAFTD__ADMIN__REQUEST__FENCE_PRESENCE_FENCE;
+        m->fence = r->fence;
     }
-    m.run = run_view(&r->run, &run);
-    m.stale = r->stale;
-    m.limit = r->limit;
-    m.member_id = r->member_id;
-    m.address = field_text(r->address, sizeof r->address);
-    m.learner = r->learner;
-    m.no_wait = r->no_wait;
-    m.force = r->force;
-    m.text = field_text(r->text, sizeof r->text);
-    m.replaces = r->replaces;
-    m.keys_only = r->keys_only;
-    m.lease = r->lease;
-    m.unless_held = r->unless_held;
-    m.ttl_ms = r->ttl_ms;
-    m.prefix = r->prefix;
-    m.progress = r->progress;
-    m.yields = r->yields;
-    m.runs = r->runs;
-    m.unfit = r->unfit;
-    m.note_flags = r->note_flags;
-    m.setup = r->setup;
-    m.confirms = r->confirms;
-    m.units = blob_view(r->units);
-    m.parts = blob_view(r->parts);
-    m.facts = blob_view(r->facts);
-    m.public_why = blob_view(r->public_why);
-    m.reason = r->reason;
-    m.grace_ms = r->grace_ms;
-    m.timed = r->timed;
-    m.starting = r->starting;
-    m.start_ms = r->start_ms;
-    m.failing_ms = r->failing_ms;
-    m.will_force = r->will_force;
+    m->run = run_view(&r->run, &run);
     if (r->after_set) {
-        m.after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
-        m.after = r->after;
+        m->after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
+        m->after = r->after;
     }
-    m.from = blob_view(r->from);
-    m.lock = blob_view(r->lock);
-    m.linger_ms = r->linger_ms;
     /* A raftd that does not know `linger_ms` must not learn of the group. */
     if (r->linger_ms) {
-        m.lingering_cgroup = blob_view(r->cgroup);
+        m->lingering_cgroup = blob_view(r->cgroup);
     } else {
-        m.cgroup = blob_view(r->cgroup);
+        m->cgroup = blob_view(r->cgroup);
     }
-    int err = request_check(&m, value_size, &(struct admin_request){0});
+    int err = request_check(m, value_size, &(struct admin_request){0});
     if (err < 0) {
         return err == -RD_EPROTOCOL ? -RD_EINVALID : err;
     }
-    size_t at = field_pack(&m.base, value_size, out);
+    size_t at = field_pack(&m->base, value_size, out);
     if (r->value) {
         buf_put(out, r->value->data, value_size);
     }
@@ -203,47 +181,12 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
 }
 
 static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
-                          struct admin_request *out)
+                          struct admin_request *r)
 {
     const ProtobufCBinaryData *cgroup = m->linger_ms ? &m->lingering_cgroup : &m->cgroup;
 
-    *out = (struct admin_request){
-        .id = m->id,
-        .timeout_ms = m->timeout_ms,
-        .stale = m->stale != 0,
-        .limit = m->limit,
-        .member_id = m->member_id,
-        .learner = m->learner != 0,
-        .no_wait = m->no_wait != 0,
-        .force = m->force != 0,
-        .replaces = m->replaces,
-        .keys_only = m->keys_only != 0,
-        .from = field_copy_blob(m->from.data, m->from.len),
-        .lock = field_copy_blob(m->lock.data, m->lock.len),
+    *r = (struct admin_request){
         .cgroup = field_copy_blob(cgroup->data, cgroup->len),
-        .linger_ms = m->linger_ms,
-        .lease = m->lease,
-        .unless_held = m->unless_held != 0,
-        .ttl_ms = m->ttl_ms,
-        .prefix = m->prefix != 0,
-        .progress = m->progress != 0,
-        .yields = m->yields != 0,
-        .runs = m->runs != 0,
-        .unfit = m->unfit != 0,
-        .note_flags = m->note_flags,
-        .setup = m->setup,
-        .confirms = m->confirms,
-        .units = field_copy_blob(m->units.data, m->units.len),
-        .parts = field_copy_blob(m->parts.data, m->parts.len),
-        .facts = field_copy_blob(m->facts.data, m->facts.len),
-        .public_why = field_copy_blob(m->public_why.data, m->public_why.len),
-        .reason = m->reason,
-        .grace_ms = m->grace_ms,
-        .timed = m->timed != 0,
-        .starting = m->starting != 0,
-        .start_ms = m->start_ms,
-        .failing_ms = m->failing_ms,
-        .will_force = m->will_force != 0,
         .after_set = m->after_presence_case == RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER,
         .after = m->after,
         .if_revision_set =
@@ -252,13 +195,13 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
         .fence_set = m->fence_presence_case == RAFTD__ADMIN__REQUEST__FENCE_PRESENCE_FENCE,
         .fence = m->fence,
         .value = m->has_value ? blob_copy(f->payload, f->payload_size) : NULL,
-        .run = run_build(m->run),
     };
-    field_copy_text(&m->command, out->command);
-    field_copy_text(&m->address, out->address);
-    field_copy_text(&m->text, out->text);
+    REQUEST_NUMBERS(DECODE_NUMBER);
+    REQUEST_TEXTS(DECODE_TEXT);
+    REQUEST_BLOBS(DECODE_BLOB);
+    run_build(m->run, &r->run);
     if (m->key_presence_case == RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY) {
-        out->key = blob_copy(m->key.data, m->key.len);
+        r->key = blob_copy(m->key.data, m->key.len);
     }
 }
 
