@@ -56,6 +56,40 @@ static void add_bytes(struct fields *out, const struct field *f, unsigned flags)
                    f->name);
 }
 
+static size_t index_of(const struct fields *all, const char *name)
+{
+    size_t i = 0;
+
+    while (i < all->count && strcmp(all->items[i].name, name) != 0) {
+        i++;
+    }
+    rd_assert(i < all->count);
+    return i;
+}
+
+/* Moves the field `name` and its nested fields before the field `next`, or to the end for NULL. */
+static void move_before(struct fields *all, const char *name, const char *next)
+{
+    const struct fields old = *all;
+    const size_t first = index_of(all, name), target = next ? index_of(all, next) : all->count;
+    const size_t size = strlen(name);
+    size_t end = first + 1;
+
+    while (end < old.count && strncmp(old.items[end].name, name, size) == 0 &&
+           old.items[end].name[size] == '.') {
+        end++;
+    }
+    all->count = 0;
+    for (size_t i = 0; i <= old.count; i++) {
+        for (size_t moved = first; i == target && moved < end; moved++) {
+            all->items[all->count++] = old.items[moved];
+        }
+        if (i < old.count && (i < first || i >= end)) {
+            all->items[all->count++] = old.items[i];
+        }
+    }
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the tables nest ALL_OF */
 static void add_fields(struct fields *out, const struct schema *schema, unsigned inherited)
 {
@@ -64,6 +98,8 @@ static void add_fields(struct fields *out, const struct schema *schema, unsigned
 
         if (type == F_ALL_OF) {
             add_fields(out, schema_find(f->of), flags);
+        } else if (type == F_MOVE) {
+            move_before(out, f->name, f->of);
         } else if (type == F_BYTES) {
             add_bytes(out, f, flags);
         } else {

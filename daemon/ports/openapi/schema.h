@@ -18,6 +18,7 @@ enum field_type { /* one of these */
                   F_NAMES,  /* an object with a string under any name */
                   F_OBJECT, /* `of`: its schema. NULL: its fields follow, as NAME.FIELD */
                   F_ALL_OF, /* no field, but all those of the schema `of` */
+                  F_MOVE,   /* no field; see LIST_BEFORE() */
                   F_TYPE = 15,
 
                   /* and any of these */
@@ -49,6 +50,9 @@ struct schema {
 #define FIELD_OF(name, type, of, help) {name, type, help, of},
 #define FLAG(name, help) FIELD(name, F_BOOLEAN | F_ABSENT, "Present and true " help)
 #define ALL_OF(of, flags) {"", F_ALL_OF | (flags), NULL, of},
+/* Documents the field `name`, with its nested fields, before the field `next`, or last if that is
+ * NULL. Without this, the documents list the fields in the order of their rows. */
+#define LIST_BEFORE(name, next) {name, F_MOVE, NULL, next},
 
 extern const struct schema data_schemas[], node_schemas[]; /* end at the name NULL */
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/human.h"
+#include "raftd/show/row_writers.h"
 #include "raftd/show/verdicts.h"
 
 #define MEMBER_EACH(m, s)                                                                          \
@@ -508,15 +509,9 @@ void application_list_fill(struct report_status *s)
 
 /* ---- JSON ---- */
 
-static void put_copies(struct jw *j, const struct report_status *s, const struct application_row *r)
+static void put_waiting_members(struct jw *j, const struct report_status *s,
+                                const struct application_row *r)
 {
-    static const char *const causes[] = {
-        [LOSS_STOPPED] = "stopped", [LOSS_FAILED] = "failed", [LOSS_MAJORITY] = "lost_majority"};
-    const struct application_cell *own = cell_of(s, r, s->public.leader);
-
-    jw_u64_or_null(j, "runs_on", cell_is_connected(own), s->public.leader);
-    jw_u64_or_null(j, "age_ms", r->state && own->since_ms < APPLICATION_LONG_AGO, own->since_ms);
-    jw_u64_or_null(j, "start_limit_ms", r->is_starting && own->start_ms, own->start_ms);
     jw_array(j, "waits_on");
     MEMBER_EACH (m, s) {
         if (application_copy(s, r, m->id).waits) {
@@ -524,15 +519,20 @@ static void put_copies(struct jw *j, const struct report_status *s, const struct
         }
     }
     jw_array_end(j);
+}
+
+static void put_losses(struct jw *j, const struct report_status *s, const struct application_row *r)
+{
+    static const char *const causes[] = {
+        [LOSS_STOPPED] = "stopped", [LOSS_FAILED] = "failed", [LOSS_MAJORITY] = "lost_majority"};
+
     jw_array(j, "losses");
     MEMBER_EACH (m, s) {
         const struct application_copy copy = application_copy(s, r, m->id);
 
         if (copy.loss) {
             jw_object(j, NULL);
-            jw_u64(j, "member", m->id);
-            jw_str(j, "cause", causes[copy.loss]);
-            jw_u64(j, "age_ms", copy.loss_ms);
+            APPLICATION_LOSS_FIELDS;
             jw_object_end(j);
         }
     }
@@ -547,20 +547,12 @@ void application_list_put(struct jw *j, const struct report_status *s)
     view.is_privileged = s->is_privileged;
     jw_array(j, "applications");
     APPLICATION_ROW_EACH (r, s) {
+        const struct application_cell *own = cell_of(s, r, s->public.leader);
+
         summary.size = 0;
         put_summary(s, r, &summary);
         jw_object(j, NULL);
-        jw_str_or_null(j, "name", r->column->key.name);
-        jw_str(j, "label", application_label(&r->column->key).text);
-        jw_str(j, "state", shows_start(r) ? "starting" : application_state_text(r->state));
-        jw_bool(j, "starting", r->is_starting);
-        jw_bool(j, "down", r->is_down);
-        jw_bool(j, "needs_lock", r->needs_lock);
-        jw_u64(j, "finishes", r->finishes);
-        jw_u64(j, "proving_ms", r->proving_ms);
-        put_copies(j, s, r);
-        service_json_put(j, r->record, view);
-        jw_str(j, "summary", buf_str(&summary));
+        APPLICATION_FIELDS;
         jw_object_end(j);
     }
     jw_array_end(j);

@@ -1,6 +1,7 @@
 #include "raftd/show/verdicts.h"
 
 #include "base/human.h"
+#include "raftd/show/row_writers.h"
 
 #define RESTART_THERE ". If the cause is gone, restart that waiting copy"
 
@@ -90,16 +91,9 @@ void verdict_put(struct jw *j, const struct report_members *all, const struct re
 {
     struct buf reason = BUF_INIT;
 
-    if (!m->verdict.verdict) {
-        jw_null(j, "verdict");
-        return;
+    if (m->verdict.verdict) {
+        (void)verdict_put_reason(all, m, &reason);
     }
-    (void)verdict_put_reason(all, m, &reason);
-    jw_object(j, "verdict");
-    jw_str(j, "name", texts[m->verdict.verdict].word);
-    jw_str_or_null(j, "application", subject_of(all, m).text);
-    jw_u64_or_null(j, "wait_ms", m->verdict.wait_ms > 0, m->verdict.wait_ms);
-    jw_str_or_null(j, "reason", buf_str(&reason));
-    jw_object_end(j);
+    VERDICT_FIELDS;
     buf_done(&reason);
 }
