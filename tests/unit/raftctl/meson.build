@@ -1,7 +1,7 @@
 foreach name : ['render', 'bench/histogram', 'cluster/problems', 'data/backup_file', 'follow/hook', 'keys/key_json',
     'keys/key_text', 'keys/words', 'setup/invitation', 'setup/setup', 'top/top']
   exe = executable('test_raftctl_' + fs.name(name), fs.parent(name) / 'test_' + fs.name(name) + '.c',
-    dependencies: [raftctl, cmocka], kwargs: unit_build)
+    dependencies: [raftctl, cmocka, expected_json], kwargs: unit_build)
   tests += {'raftctl' / name: {'program': exe}}
 endforeach
 
@@ -13,6 +13,6 @@ raftctl_harness = declare_dependency(
 with_fake_raftd = {'args': [raftctl_exe, raftctl_fake.full_path()], 'depends': raftctl_fake, 'timeout': 120}
 foreach name : ['commands', 'bench/bench', 'cluster/changes', 'cluster/watch', 'keys/batch', 'setup/new_user']
   exe = executable('test_raftctl_' + fs.name(name), fs.parent(name) / 'test_' + fs.name(name) + '.c',
-    dependencies: raftctl_harness, kwargs: unit_build)
+    dependencies: [raftctl_harness, expected_json], kwargs: unit_build)
   tests += {'raftctl' / name: {'program': exe} + with_fake_raftd}
 endforeach

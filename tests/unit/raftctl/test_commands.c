@@ -14,6 +14,7 @@
 #include "client/error.h"
 #include "client/output.h"
 #include "core/state/command.h"
+#include "expected_json.h"
 
 static void version_and_help(void **state)
 {
@@ -278,11 +279,11 @@ static void binary_values(void **state)
     assert_int_equal(r.status, 0);
     run_done(&r);
     expect("put b \xc3\xbc", 0, NULL, NULL);
-    expect("list --json", 0,
-           "{\"revision\":2,\"kvs\":[{\"key\":\"a\",\"value_base64\":\"/wA=\",\"create_"
-           "revision\":1,\"mod_revision\":1,\"version\":1},{\"key\":\"b\",\"value\":\"\xc3\xbc\","
-           "\"create_revision\":2,\"mod_revision\":2,\"version\":1}]}\n",
-           NULL);
+    ctl_run(&r, "list --json");
+    assert_json_matches_file(buf_str(&r.out), "raftctl/expected/list-binary.json");
+    assert_string_equal(buf_str(&r.err), "");
+    assert_int_equal(r.status, 0);
+    run_done(&r);
     expect("list", 0, "a\t\\xff\\x00\nb\t\xc3\xbc\n", NULL);
 }
 

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/err.h"
+#include "expected_json.h"
 #include "raftd/show/report.h"
 
 static struct uuid uuid_of(uint8_t byte)
@@ -21,6 +22,12 @@ static struct uuid uuid_of(uint8_t byte)
 static void expect(struct buf *out, const char *text)
 {
     assert_string_equal(buf_str(out), text);
+    buf_done(out);
+}
+
+static void expect_file(struct buf *out, const char *file)
+{
+    assert_json_matches_file(buf_str(out), file);
     buf_done(out);
 }
 
@@ -133,66 +140,7 @@ static void test_status_of_a_leader(void **state)
 
     (void)state;
     report_status(&out, &s);
-    expect(
-        &out,
-        "{\"schema\":\"raftd/1\",\"version\":\"" RAFTD_VERSION "\","
-        "\"cluster\":{\"id\":\"abababababababababababababababab\",\"name\":\"prod\"},"
-        "\"node\":{\"id\":1,\"name\":\"n1\",\"store_id\":\"01010101010101010101010101010101\","
-        "\"address\":\"10.0.0.1:7400\",\"listen\":null,\"only_local\":false,\"drained\":false,"
-        "\"uri\":\"amqp://"
-        "one\",\"http\":[],\"api\":[],\"api_url\":null,\"dns\":[],"
-        "\"protocol\":{\"min\":5,\"max\":5}},"
-        "\"state\":\"leader\",\"is_leader\":true,\"role\":\"voter\",\"reason\":null,"
-        "\"two_clusters\":false,\"called_from\":null,"
-        "\"term\":7,\"fence\":7,\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\","
-        "\"uri\":\"amqp://"
-        "one\",\"name\":\"n1\"},\"lease_remaining_ms\":390,\"leader_contact_ms\":0,"
-        "\"health\":{\"status\":\"healthy\",\"summary\":\"healthy: 3 "
-        "voters\",\"headline\":\"\",\"tolerates\":1,"
-        "\"told_by\":1,\"age_ms\":0,\"differences\":[]},\"problems\":[],\"problems_left_out\":0,"
-        "\"application\":{\"state\":null,\"summary\":null},\"applications\":[],"
-        "\"commit_index\":20,\"applied_index\":20,\"first_index\":1,\"last_index\":21,"
-        "\"revision\":9,\"membership\":{\"index\":1,\"pending\":false},"
-        "\"digest\":{\"index\":20,\"value\":\"000000000000001f\"},"
-        "\"quorum\":{\"voters\":3,\"need\":2,\"reachable\":3,\"failure_tolerance\":1,\"able\":3},"
-        "\"level\":2,\"keys\":5,\"key_leases\":4,\"key_watches\":3,"
-        "\"abandoned_locks\":0,\"flapping_locks\":0,\"stuck_locks\":0,\"leftover_locks\":0,\"no_"
-        "standby_locks\":0,"
-        "\"paused_locks\":0,"
-        "\"maintenance\":null,"
-        "\"history\":{\"oldest_revision\":7,\"changes\":6,\"bytes\":500,\"max_bytes\":4096},"
-        "\"members\":[{\"id\":1,\"name\":\"n1\",\"address\":\"10.0.0.1:7400\","
-        "\"uri\":\"amqp://one\",\"role\":\"voter\",\"auto_promote\":false,\"invited\":false,"
-        "\"store_id\":\"01010101010101010101010101010101\",\"added_index\":null,"
-        "\"match_index\":21,\"lag\":0,"
-        "\"contact_ms\":0,\"connected\":true,\"trouble\":null,\"version\":\"0.1.0\","
-        "\"protocol\":2,\"answers\":true,\"silent_ms\":0,\"disk\":\"ok\",\"ability\":\"sound\","
-        "\"cannot_reach\":[],\"drained\":null,\"exec\":null,"
-        "\"applications\":null,\"application_failed_ms\":null,\"priority\":null,\"site\":null,"
-        "\"verdict\":null,"
-        "\"tls\":null,\"tls_fault\":null,\"signed_by\":null,\"trusts\":[]},"
-        "{\"id\":2,\"name\":null,\"address\":\"10.0.0.2:7400\",\"uri\":null,"
-        "\"role\":\"learner\",\"auto_promote\":true,\"invited\":false,\"store_id\":null,"
-        "\"added_index\":null,\"match_index\":null,"
-        "\"lag\":null,"
-        "\"contact_ms\":null,\"connected\":false,\"trouble\":\"refused\",\"version\":null,"
-        "\"protocol\":null,\"answers\":false,\"silent_ms\":1200,\"disk\":null,\"ability\":"
-        "\"silent\",\"cannot_reach\":[],\"drained\":null,\"exec\":null,"
-        "\"applications\":null,\"application_failed_ms\":null,\"priority\":null,\"site\":null,"
-        "\"verdict\":null,"
-        "\"tls\":null,\"tls_fault\":null,\"signed_by\":null,\"trusts\":[]}],"
-        "\"tls\":{\"cert_not_after\":\"2027-01-01T00:00:00Z\",\"cert_expires_in_s\":86400,"
-        "\"ca_not_after\":\"2026-12-30T00:00:00Z\",\"ca_expires_in_s\":-86400,\"https\":false,"
-        "\"api_https\":false,"
-        "\"optional\":false},"
-        "\"disk\":{\"state\":\"ok\",\"log_commit_p99_us\":410,\"log_bytes\":4096,"
-        "\"state_bytes\":100,\"log_commit_p50_us\":210,\"free_bytes\":7000,"
-        "\"reserve_bytes\":8000,\"format\":1,\"state_used_bytes\":90,"
-        "\"state_max_bytes\":2097152},"
-        "\"process\":{\"rss_bytes\":5000000,\"fds\":12,\"uptime_ms\":1500},"
-        "\"lease_cgroups\":[{\"path\":\"/a\",\"leases\":1,\"trouble\":null},"
-        "{\"path\":\"/b\",\"leases\":0,\"trouble\":\"why\"}],\"api_limits\":[],"
-        "\"admin_limits\":[],\"config\":{\"loads\":null,\"needs_restart\":[]}}");
+    expect_file(&out, "raftd/expected/status-leader.json");
 }
 
 /* A fresh node: what it does not know is null, and nothing else is missing. */
@@ -215,40 +163,7 @@ static void test_status_of_an_unconfigured_node(void **state)
     (void)state;
     (void)snprintf(s.public.reason, sizeof s.public.reason, "waits for \"bootstrap\"");
     report_status(&out, &s);
-    expect(
-        &out,
-        "{\"schema\":\"raftd/1\",\"version\":\"" RAFTD_VERSION
-        "\",\"cluster\":{\"id\":null,\"name\":null},"
-        "\"node\":{\"id\":3,\"name\":\"n3\",\"store_id\":\"03030303030303030303030303030303\","
-        "\"address\":null,\"listen\":null,\"only_local\":false,\"drained\":false,\"uri\":null,"
-        "\"http\":[],\"api\":[],"
-        "\"api_url\":null,\"dns\":[],"
-        "\"protocol\":{\"min\":5,\"max\":5}},"
-        "\"state\":\"unconfigured\",\"is_leader\":false,\"role\":null,"
-        "\"reason\":\"waits for \\\"bootstrap\\\"\",\"two_clusters\":false,\"called_from\":null,"
-        "\"term\":0,\"fence\":null,\"leader\":null,"
-        "\"lease_remaining_ms\":0,\"leader_contact_ms\":null,"
-        "\"health\":{\"status\":\"not_member\",\"summary\":\"\",\"headline\":\"\",\"tolerates\":0,"
-        "\"told_by\":null,"
-        "\"age_ms\":null,\"differences\":[]},\"problems\":[],\"problems_left_out\":0,"
-        "\"application\":{\"state\":null,\"summary\":null},\"applications\":[],"
-        "\"commit_index\":0,\"applied_index\":0,\"first_index\":0,\"last_index\":0,"
-        "\"revision\":0,\"membership\":{\"index\":0,\"pending\":false},"
-        "\"digest\":{\"index\":0,\"value\":\"0000000000000000\"},"
-        "\"quorum\":{\"voters\":0,\"need\":0,\"reachable\":0,\"failure_tolerance\":0,\"able\":0},"
-        "\"level\":1,\"keys\":0,\"key_leases\":0,\"key_watches\":0,"
-        "\"abandoned_locks\":0,\"flapping_locks\":0,\"stuck_locks\":0,\"leftover_locks\":0,\"no_"
-        "standby_locks\":0,"
-        "\"paused_locks\":0,"
-        "\"maintenance\":null,"
-        "\"history\":{\"oldest_revision\":null,\"changes\":0,\"bytes\":0,\"max_bytes\":0},"
-        "\"members\":[],"
-        "\"tls\":null,"
-        "\"disk\":{\"state\":\"stalled\",\"log_commit_p99_us\":0,\"log_bytes\":0,"
-        "\"state_bytes\":0,\"log_commit_p50_us\":0,\"free_bytes\":null,\"reserve_bytes\":0,"
-        "\"format\":0,\"state_used_bytes\":0,\"state_max_bytes\":0},"
-        "\"process\":{\"rss_bytes\":0,\"fds\":0,\"uptime_ms\":0},\"lease_cgroups\":[],"
-        "\"api_limits\":[],\"admin_limits\":[],\"config\":{\"loads\":null,\"needs_restart\":[]}}");
+    expect_file(&out, "raftd/expected/status-unconfigured.json");
 }
 
 static void test_failure_tolerance_never_wraps(void **state)
@@ -305,9 +220,7 @@ static void test_leader(void **state)
 
     (void)state;
     report_leader(&out, &s.public, &leader_1);
-    expect(&out, "{\"leader\":{\"id\":1,\"address\":\"10.0.0.1:7400\",\"uri\":\"amqp://"
-                 "one\",\"name\":\"n1\"},"
-                 "\"term\":7,\"fence\":7}");
+    expect_file(&out, "raftd/expected/leader.json");
 }
 
 static void test_is_leader(void **state)
@@ -331,8 +244,7 @@ static void test_watch(void **state)
 
     (void)state;
     report_watch(&out, &p, &nobody);
-    expect(&out, "{\"state\":\"candidate\",\"is_leader\":false,\"term\":8,\"leader\":null,"
-                 "\"fence\":null,\"lease_remaining_ms\":0,\"reason\":\"no quorum\"}");
+    expect_file(&out, "raftd/expected/watch.json");
 }
 
 /* ---- Changes ---- */
@@ -366,9 +278,7 @@ static void test_membership_changes(void **state)
     expect(&out, "{\"id\":3,\"index\":14,\"name\":\"b\"}");
     report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
                   &(struct peer_change_reply){.index = 15}, &names);
-    expect(&out,
-           "{\"added\":5,\"removed\":3,\"index\":15,\"added_name\":\"b\",\"removed_name\":\"a\","
-           "\"role\":null}");
+    expect_file(&out, "raftd/expected/replace.json");
 }
 
 static void test_hand_over(void **state)
@@ -383,8 +293,7 @@ static void test_hand_over(void **state)
            "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4,\"from_name\":\"a\",\"to_name\":\"b\"}");
     done.term = 0; /* --no-wait: the end is not known */
     report_change(&out, &asked, &done, &names);
-    expect(&out, "{\"from\":1,\"to\":2,\"term\":null,\"gap_ms\":null,\"from_name\":\"a\",\"to_"
-                 "name\":\"b\"}");
+    expect_file(&out, "raftd/expected/handover-started.json");
 }
 
 static void test_progress(void **state)
@@ -396,8 +305,7 @@ static void test_progress(void **state)
 
     (void)state;
     report_progress(&out, &four, &r, "");
-    expect(&out, "{\"progress\":{\"step\":\"catching_up\",\"id\":4,\"match_index\":430,"
-                 "\"last_index\":1000,\"percent\":43}}");
+    expect_file(&out, "raftd/expected/progress-catching-up.json");
     r = (struct peer_change_reply){.step = PEER_CHANGE_HANDING_OVER};
     report_progress(&out, &best, &r, "");
     expect(&out, "{\"progress\":{\"step\":\"handing_over\",\"id\":null}}");

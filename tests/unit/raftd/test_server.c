@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/mono.h"
+#include "expected_json.h"
 #include "process.h"
 
 static struct blob *blob_of(const char *text)
@@ -433,10 +434,7 @@ static void test_reload_after_log_level(void **state)
                         "{\"changed\":[\"log.level\"],\"needs_restart\":[]}");
     process_configure(p, "[raft]\nshutdown_transfer_timeout = 7s\nelection_timeout = 700ms\n"
                          "[storage]\nstall_timeout = 3s\nmap_size = 2G\n");
-    assert_string_equal(process_command(p, "reload"),
-                        "{\"changed\":[\"raft.shutdown_transfer_timeout\","
-                        "\"storage.stall_timeout\"],"
-                        "\"needs_restart\":[\"raft.election_timeout\",\"storage.map_size\"]}");
+    assert_json_matches_file(process_command(p, "reload"), "raftd/expected/reload.json");
     /* What was taken over is told once, what waits for a restart each time. */
     assert_string_equal(process_command(p, "reload"),
                         "{\"changed\":[],"

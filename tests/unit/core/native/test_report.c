@@ -10,10 +10,17 @@
 #include "base/err.h"
 #include "core/call/calls.h"
 #include "core/native/report.h"
+#include "expected_json.h"
 
 static void expect(struct buf *out, const char *text)
 {
     assert_string_equal(buf_str(out), text);
+    buf_done(out);
+}
+
+static void expect_file(struct buf *out, const char *file)
+{
+    assert_json_matches_file(buf_str(out), file);
     buf_done(out);
 }
 
@@ -77,23 +84,13 @@ static void test_list(void **state)
     struct admin_request r = {.key = blob_copy("a", 1)};
     assert_int_equal(native_report_list(&out, s, &r), 0);
     admin_request_done(&r);
-    expect(&out, "{\"revision\":3,\"kvs\":["
-                 "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,\"mod_revision\":1,"
-                 "\"version\":1},"
-                 "{\"key\":\"ab\",\"value\":\"2\",\"create_revision\":2,\"mod_revision\":2,"
-                 "\"version\":1}],\"more\":false}");
+    expect_file(&out, "core/native/expected/list-prefix.json");
     assert_int_equal(native_report_list(&out, s, &(struct admin_request){.limit = 1}), 0);
-    expect(&out, "{\"revision\":3,\"kvs\":["
-                 "{\"key\":\"a\",\"value\":\"1\",\"create_revision\":1,\"mod_revision\":1,"
-                 "\"version\":1}],\"more\":true,\"next\":\"ab\"}");
+    expect_file(&out, "core/native/expected/list-limit.json");
     r = (struct admin_request){.from = blob_copy("aa", 2), .keys_only = true};
     assert_int_equal(native_report_list(&out, s, &r), 0);
     admin_request_done(&r);
-    expect(&out, "{\"revision\":3,\"kvs\":["
-                 "{\"key\":\"ab\",\"size\":1,\"create_revision\":2,\"mod_revision\":2,"
-                 "\"version\":1},"
-                 "{\"key\":\"b\",\"size\":1,\"create_revision\":3,\"mod_revision\":3,"
-                 "\"version\":1}],\"more\":false}");
+    expect_file(&out, "core/native/expected/list-keys-only.json");
     assert_int_equal(native_report_list(&out, s, &(struct admin_request){.limit = 3}), 0);
     assert_non_null(strstr(buf_str(&out), "\"more\":false"));
     buf_done(&out);

@@ -6,6 +6,7 @@
 
 #include "base/err.h"
 #include "client/progress_line.h"
+#include "expected_json.h"
 
 #define DIALLING "dialling node 43 ..."
 #define COMMITTING "waiting for a majority to store the change ..."
@@ -268,14 +269,14 @@ static void an_error_on_a_terminal(void **state)
     run_done(&r);
 }
 
-static void expect_batch(const char *in, const char *out)
+static void expect_batch(const char *in, const char *file)
 {
     struct run r;
 
     ctl_run_input(&r, "batch", in, strlen(in));
-    assert_string_equal(buf_str(&r.out), out);
+    assert_json_matches_file(buf_str(&r.out), file);
     assert_string_equal(buf_str(&r.err), "");
-    assert_int_equal(r.status, strstr(out, "\"error\"") != NULL);
+    assert_int_equal(r.status, strstr(buf_str(&r.out), "\"error\"") != NULL);
     run_done(&r);
 }
 
@@ -286,18 +287,7 @@ static void in_a_batch(void **state)
     expect_batch("add-server 43 a:1 --learner\npromote 4\ndemote 4\nremove-server 4 --force\n"
                  "replace-server 6 5 a:1\nstep-down\ntransfer 2\npromote 1011\n"
                  "replace-server 3 3 a:1\n",
-                 "{\"id\":43,\"role\":\"learner\",\"index\":12,\"asked\":\"a:1 learner\"}\n"
-                 "{\"id\":4,\"role\":\"voter\",\"index\":12,\"asked\":\"\"}\n"
-                 "{\"id\":4,\"role\":\"learner\",\"index\":12,\"asked\":\"\"}\n"
-                 "{\"id\":4,\"index\":12,\"asked\":\" force\"}\n"
-                 "{\"added\":5,\"removed\":6,\"index\":20,\"asked\":\"a:1\"}\n"
-                 "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4,\"asked\":\"\"}\n"
-                 "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4,\"asked\":\"\"}\n"
-                 "{\"error\":{\"code\":\"would_lose_quorum\",\"message\":\"as asked\","
-                 "\"leader\":2,\"line\":8}}\n"
-                 "{\"error\":{\"code\":\"invalid\",\"message\":\"node 3 cannot replace itself: "
-                 "give the new node another id, or reset node 3 (remove-server, reset "
-                 "--force, add-server)\",\"leader\":null,\"line\":9}}\n");
+                 "raftctl/cluster/expected/batch.json");
 }
 
 /* Replies to a change that was given up belong to nothing that follows it. */

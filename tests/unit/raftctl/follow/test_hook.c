@@ -20,6 +20,7 @@
 #include "base/mem.h"
 #include "base/mono.h"
 #include "client/error.h"
+#include "expected_json.h"
 #include "raftctl/follow/follow.h"
 #include "raftctl/follow/hook.h"
 #include "raftctl/follow/hook_list.h"
@@ -143,9 +144,7 @@ static void passes_the_state(void **state)
     assert_true(has_line("env", "RAFTD_FENCE=7"));
     assert_null(strstr(text, "of the caller"));
     assert_true(has_line("env", "KEPT=yes"));
-    assert_string_equal(read_text("in"),
-                        "{\"state\":\"follower\",\"is_leader\":false,\"term\":7,\"fence\":7,"
-                        "\"leader\":{\"id\":2,\"address\":\"h:1\",\"uri\":\"amqp://a b\"}}\n");
+    assert_json_matches_file(read_text("in"), "raftctl/follow/expected/follower.json");
 }
 
 static void unknown_values_are_empty(void **state)
@@ -164,9 +163,7 @@ static void unknown_values_are_empty(void **state)
     assert_true(has_line("env", "RAFTD_LEADER_URI="));
     assert_true(has_line("env", "RAFTD_TERM=7"));
     assert_true(has_line("env", "RAFTD_FENCE="));
-    assert_string_equal(read_text("in"),
-                        "{\"state\":\"unreachable\",\"is_leader\":false,\"term\":7,\"leader\":null,"
-                        "\"fence\":null,\"lease_remaining_ms\":0,\"reason\":\"gone\"}\n");
+    assert_json_matches_file(read_text("in"), "raftctl/follow/expected/unreachable.json");
 }
 
 static void compares_states(void **state)

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "client/ctl.h"
 #include "core/state/command.h"
+#include "expected_json.h"
 
 static void expect_batch(const char *in, int status, const char *out)
 {
@@ -14,6 +15,17 @@ static void expect_batch(const char *in, int status, const char *out)
 
     ctl_run_input(&r, "batch", in, strlen(in));
     assert_string_equal(buf_str(&r.out), out);
+    assert_string_equal(buf_str(&r.err), "");
+    assert_int_equal(r.status, status);
+    run_done(&r);
+}
+
+static void expect_batch_file(const char *in, int status, const char *file)
+{
+    struct run r;
+
+    ctl_run_input(&r, "batch", in, strlen(in));
+    assert_json_matches_file(buf_str(&r.out), file);
     assert_string_equal(buf_str(&r.err), "");
     assert_int_equal(r.status, status);
     run_done(&r);
@@ -27,23 +39,10 @@ static void each_line_is_answered_in_order(void **state)
 {
     (void)state;
     fake_start("leader");
-    expect_batch(
-        "put x 'a b'\n\n  # a comment\nget x --stale\nput x y --if-revision 9\n"
-        "list x --limit 1\ndel x\nget err/not_found\nis-leader\nlog-level debug\n"
-        "get err/no_quorum --json",
-        1,
-        "{\"revision\":1,\"index\":40,\"term\":7}\n"
-        "{\"key\":\"x\",\"value\":\"a b\",\"create_revision\":1,\"mod_revision\":1,"
-        "\"version\":1}\n"
-        "{\"error\":{\"code\":\"conflict\",\"message\":\"the key is at another revision\","
-        "\"leader\":1,\"line\":5}}\n"
-        "{\"revision\":1,\"kvs\":[{\"key\":\"x\",\"value\":\"a b\",\"create_revision\":1,"
-        "\"mod_revision\":1,\"version\":1}]}\n"
-        "{\"deleted\":1,\"revision\":2,\"index\":41}\n"
-        "{\"error\":{\"code\":\"not_found\",\"message\":\"as asked\",\"leader\":2,\"line\":8}}\n"
-        "{\"is_leader\":true,\"fence\":7,\"lease_remaining_ms\":790}\n"
-        "{}\n"
-        "{\"error\":{\"code\":\"no_quorum\",\"message\":\"as asked\",\"leader\":2,\"line\":11}}\n");
+    expect_batch_file("put x 'a b'\n\n  # a comment\nget x --stale\nput x y --if-revision 9\n"
+                      "list x --limit 1\ndel x\nget err/not_found\nis-leader\nlog-level debug\n"
+                      "get err/no_quorum --json",
+                      1, "raftctl/keys/expected/batch-in-order.json");
 }
 
 static void bad_lines_are_answered_too(void **state)
@@ -165,10 +164,8 @@ static void replies_that_more_follow(void **state)
 {
     (void)state;
     fake_start("leader");
-    expect_batch(
-        "put a 1\nput chatty 2\nput b 3\nput chatty 4 --timeout 5s\n", 0,
-        "{\"revision\":1,\"index\":40,\"term\":7}\n{\"revision\":2,\"index\":40,\"term\":7}\n"
-        "{\"revision\":3,\"index\":40,\"term\":7}\n{\"revision\":4,\"index\":40,\"term\":7}\n");
+    expect_batch_file("put a 1\nput chatty 2\nput b 3\nput chatty 4 --timeout 5s\n", 0,
+                      "raftctl/keys/expected/batch-with-progress.json");
     expect("put chatty 5", 0, "revision 5\n", NULL);
 }
 
