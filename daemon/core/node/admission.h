@@ -1,5 +1,5 @@
-/* admission.h - which nodes this one talks to, and what the sender of a hello is to it. The
- * other functions of admission.c are in node.h. */
+/* admission.h - decides from a peer's hello whether this node talks to it, and how far it trusts
+ * it. The other functions of admission.c are declared in node.h. */
 #ifndef RAFTD_CORE_NODE_ADMISSION_H
 #define RAFTD_CORE_NODE_ADMISSION_H
 
@@ -7,8 +7,9 @@
 
 struct node;
 
-/* The committed removal of the sender, or NULL. Also NULL while this leader still sends the log
- * to it: from the log it learns which of its clients' writes were applied. */
+/* Returns the tombstone of the hello's sender if its removal is committed, or else NULL. Also
+ * returns NULL while this leader still sends it the log, from which it learns which of its clients'
+ * writes were applied. */
 const struct raft_tombstone *admission_removal(const struct node *n,
                                                const struct peer_hello *hello);
 

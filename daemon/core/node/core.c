@@ -1,6 +1,8 @@
 #include "core/node/internal.h"
 
-/* A learner gets no request for a vote. */
+/* Returns true if the outgoing message `m` results from the handover in n->offer: a vote request,
+ * or one of the new leader's first appends. Appends count because a learner gets no vote
+ * request. */
 static bool follows_offer(const struct node *n, const struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_APPEND) {
@@ -9,7 +11,8 @@ static bool follows_offer(const struct node *n, const struct raft_msg *m)
     return m->type == RAFT_MSG_VOTE && m->transfer;
 }
 
-/* Adds the motive of a hand-over to its messages, so each member learns why the leader changes. */
+/* Adds the reason for a handover to its messages, so that each member learns why the leader
+ * changes. */
 static void add_motive(const struct node *n, struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_TIMEOUT_NOW) {

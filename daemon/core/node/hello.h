@@ -7,8 +7,8 @@
 
 struct node;
 
-/* Another value when our hello has changed, or what node_hello_check() says of others. Cheaper
- * than building the hello. */
+/* Returns a hash that changes when our hello changes, or when node_hello_check() may give another
+ * result. It is cheaper than building the hello. */
 uint64_t hello_mark(const struct node *n);
 
 #endif

@@ -1,4 +1,4 @@
-/* Links that go up or down, and peers that refuse this node. */
+/* Handles links that go up or down, and peers that refuse this node. */
 #include <stdio.h>
 
 #include "core/node/internal.h"
@@ -36,9 +36,9 @@ void node_peer_gone(struct node *n, raft_id peer)
     core_step(n, &(struct raft_event){.type = RAFT_EV_GONE, .peer = peer});
 }
 
-/* Does a leader keep this node, although another member has proved its removal? A leader with a
- * lease has all committed entries, and a leader reports only to its members. A follower waits until
- * a deposed leader would have stepped down. */
+/* Returns true if a leader still counts this node as a member, although another member has proved
+ * its removal. A leader with a lease has all committed entries, and a leader reports only to its
+ * members. A follower waits until a deposed leader would have stepped down. */
 static bool is_kept_by_leader(const struct node *n, mono_ms proved_since)
 {
     const mono_ms sure_at = proved_since + 2 * (mono_ms)known_timeouts(n).longest;
@@ -47,7 +47,8 @@ static bool is_kept_by_leader(const struct node *n, mono_ms proved_since)
                               (report_told(n, n->now) && n->report.told_at >= sure_at));
 }
 
-/* Does the refusal show that `recover` has split the cluster? Both sides find that out. */
+/* Records the refusal, and returns true if it shows that `recover` has split the cluster. Both
+ * sides of the split detect this. */
 static bool shows_split(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
     if (refusal->caller.is_known) {
@@ -74,7 +75,8 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
     refusals_add(n, peer, refusal);
 }
 
-/* A foreign certificate with the member's own id may be a failed change of the authority. */
+/* Records a failed connection. A certificate from an unknown CA with the member's own id is not
+ * taken as a sign of a second cluster, because it may come from a failed change of the CA. */
 void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
                       struct peer_signs signs)
 {

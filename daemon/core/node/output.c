@@ -3,7 +3,7 @@
 
 #include "core/node/internal.h"
 
-enum { PARKED_MAX = 4096 }; /* messages that wait for one batch */
+enum { PARKED_MAX = 4096 }; /* the most messages that wait for one batch */
 
 static struct node_send *sends_add(struct node_sends *s)
 {
@@ -11,8 +11,9 @@ static struct node_send *sends_add(struct node_sends *s)
     return &s->items[s->count++];
 }
 
-/* A newer acknowledgement includes the older ones of the same term. So while a disk hangs, one
- * message per leader waits, not one per heartbeat. */
+/* Returns true if the acknowledgement `msg` makes the waiting message `old` redundant. A newer
+ * acknowledgement includes older ones of the same term, so while a disk hangs only one message per
+ * leader waits, and not one per heartbeat. */
 static bool replaces(const struct node_send *old, raft_id to, const struct peer_msg *msg)
 {
     const struct raft_msg *was = &old->msg.raft;
@@ -23,7 +24,8 @@ static bool replaces(const struct node_send *old, raft_id to, const struct peer_
            !is->reject && is->index >= was->index && is->session == was->session;
 }
 
-/* Messages above the limit are dropped: all that wait for the disk are repeated anyway. */
+/* Holds a message back until its batch is durable. Messages above the limit are dropped, because
+ * all messages that wait for the disk are repeated anyway. */
 static void park(struct node_sends *s, raft_id to, const struct peer_msg *msg)
 {
     for (uint32_t i = s->count; i > 0 && s->count - i < 8; i--) {
@@ -66,8 +68,8 @@ void output_message(struct node *n, struct raft_out *o)
     }
 }
 
-/* The messages that waited for the batch leave. If there is a new term meanwhile, they are
- * dropped, because the entries they acknowledge may have been replaced before they were written. */
+/* Sends the messages that waited for the batch. Those of an earlier term are dropped, because the
+ * entries that they acknowledge may have been replaced before they were written. */
 void output_release(struct node *n)
 {
     const struct raft_view view = view_of(n);

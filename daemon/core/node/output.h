@@ -11,24 +11,28 @@ struct node_sends {
 };
 
 struct output {
-    struct node_sends parked;    /* wait for the batch that is being written */
-    struct node_sends gathering; /* wait for the next batch */
+    struct node_sends parked;    /* messages that wait for the batch that is being written */
+    struct node_sends gathering; /* messages that wait for the next batch */
     struct node_sends to_self;   /* node.c delivers and clears them within the turn */
 };
 
-/* A new message, which the caller fills in. It leaves at the end of the turn. A message to this
- * node itself is delivered within the turn. */
+/* Returns a new message for the caller to fill in. It is sent at the end of the turn, or delivered
+ * within the turn if it is addressed to this node. */
 struct peer_msg *output_send(struct node *n, raft_id to);
-/* Takes a message of the core. It leaves at once, or when the batch is durable that makes it
- * true: the next batch if something waits to be saved, else the one that is being written (trap
- * 43). */
+/* Takes over a message of the core. It is sent at once, or when the batch that it depends on is
+ * durable: the next batch if something waits to be saved, or else the batch that is being written
+ * (trap 43). */
 void output_message(struct node *n, struct raft_out *o);
-void output_batch_left(struct node *n); /* the next batch is being written now */
-void output_release(struct node *n);    /* that batch is durable: its messages may leave */
+/* Records that the next batch is now being written, so the messages that gathered wait for this
+ * batch. */
+void output_batch_left(struct node *n);
+/* Sends the messages that waited for the batch that has just become durable. */
+void output_release(struct node *n);
 
 struct node_answer *output_answer(struct node *n, uint64_t token, int code);
 struct node_answer *output_refuse(struct node *n, uint64_t token, int code, const char *message);
-void output_fail(struct node *n, int code, const char *why); /* the process has to stop */
+/* Reports a fatal error, after which the process has to stop. */
+void output_fail(struct node *n, int code, const char *why);
 void output_free(struct node *n);
 
 #endif

@@ -20,7 +20,8 @@ static const struct node_target *target_find(const struct node_target *targets, 
     return NULL;
 }
 
-/* The first address for an id counts. */
+/* Adds a link target and returns it. Returns NULL if the id is listed already or is this node, or
+ * if the list is full. */
 static struct node_target *add_target(const struct node *n, struct targets *t, raft_id id,
                                       const char *address)
 {
@@ -34,8 +35,8 @@ static struct node_target *add_target(const struct node *n, struct targets *t, r
     return target;
 }
 
-/* Nodes that list us as a member, but are not in our log yet. One of them may be the leader, and
- * our answers need a link. */
+/* Adds the nodes that list us as a member but are not in our log yet. One of them may be the
+ * leader, and our answers need a link. */
 static void unknown_member_targets(const struct node *n, struct targets *t)
 {
     for (uint32_t i = 0; i < n->known.count; i++) {
@@ -46,8 +47,8 @@ static void unknown_member_targets(const struct node *n, struct targets *t)
     }
 }
 
-/* The members, servers that are about to be added, and removed members that the leader still
- * sends the log to. */
+/* Adds the members, the servers that are about to be added, and the removed members to which the
+ * leader still sends the log. */
 static void member_targets(const struct node *n, struct targets *t)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -70,7 +71,8 @@ static void member_targets(const struct node *n, struct targets *t)
     unknown_member_targets(n, t);
 }
 
-/* Without a membership: the founders, and nodes that list us as a member. */
+/* Adds the targets of a node without a membership: the founders, and nodes that list us as a
+ * member. */
 static void founding_targets(const struct node *n, struct targets *t)
 {
     for (uint32_t i = 0; i < n->config.founders_count; i++) {
@@ -85,7 +87,8 @@ static void founding_targets(const struct node *n, struct targets *t)
     }
 }
 
-/* The members that have refused this one as lost. The calls show them that its data still exists. */
+/* Adds the members that have refused this node as removed by `recover`. Dialing them shows them
+ * that its data still exists. */
 static void lost_targets(const struct node *n, struct targets *t)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -113,7 +116,8 @@ uint32_t node_targets(const struct node *n, struct node_target *out)
     return t.count;
 }
 
-/* Another value if the targets may have changed. Cheaper than the list. */
+/* Returns a hash that changes when the targets may have changed. It is cheaper than building the
+ * list. */
 static uint64_t targets_mark(const struct node *n)
 {
     uint64_t mark = hash64_mix(hello_mark(n), node_is_removed(n) ? 1 + n->refusals.count : 0);

@@ -6,9 +6,10 @@
 
 struct node;
 
-/* Has the list changed? Then links that are no longer in it count as down. */
+/* Returns true if the list of link targets may have changed. Links that are no longer in the list
+ * then count as down. */
 bool targets_review(struct node *n);
-/* Is this node in the list, with this address? */
+/* Returns true if the node `id` is a link target at this address. */
 bool targets_include(const struct node *n, raft_id id, const char *address);
 
 #endif

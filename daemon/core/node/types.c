@@ -36,7 +36,7 @@ void peer_msg_done(struct peer_msg *m)
     case PEER_CHANGE:
     case PEER_CHANGE_REPLY:
     case PEER_LEASES:
-        mem_free(m->hello); /* their pointers share this place */
+        mem_free(m->hello); /* these pointers share their place in the union */
         m->hello = NULL;
         break;
     case PEER_RAFT:

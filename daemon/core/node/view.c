@@ -1,4 +1,5 @@
-/* What others see of this node: its state, its reason and its claim. */
+/* The public view of this node: its state, the reason why it is unhealthy, and its claim to
+ * lead. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -68,13 +69,14 @@ static enum node_state_name state_name(const struct node *n, const struct raft_v
     return self_is_learner(n) ? NODE_LEARNER : NODE_FOLLOWER;
 }
 
-/* When this node last knew a leader, itself included; 0: never. */
+/* Returns when this node last knew a leader, including itself, or 0 if it never did. */
 static mono_ms led_last(const struct node *n, const struct raft_view *view)
 {
     return mono_later(view->leader_contact, n->led_at);
 }
 
-/* A quorum that is missing for longer than an election takes may be lost for good. */
+/* Returns true if a quorum has been missing for longer than an election takes, so that it may be
+ * lost for good. */
 static bool misses_quorum(const struct node *n, mono_ms last, mono_ms now)
 {
     mono_ms since = mono_later(last, n->started);
@@ -296,7 +298,9 @@ void node_public_for_holder(const struct node *n, mono_ms now, struct node_publi
     out->is_leader = out->lease_remaining_ms > 0;
 }
 
-/* The founder writes one or two entries in its own term, and the first leader appends the next. */
+/* Returns true if the current term has the first leader of a cluster that formed while this process
+ * ran. The founder writes one or two entries in its own term, and the first leader appends the
+ * next. */
 static bool is_formation(const struct node *n, const struct raft_view *view)
 {
     if (n->found.last > 0 || view->last < 2 || raft_membership(n->raft)->index != 1 ||
@@ -307,7 +311,8 @@ static bool is_formation(const struct node *n, const struct raft_view *view)
     return view->last >= next && raft_term_at(n->raft, next) == view->term;
 }
 
-/* The others have had no time to answer a leader that was just elected. */
+/* Returns true if this member knows no leader and reaches fewer voters than a quorum. A leader that
+ * was just elected is exempt, because the others have had no time to answer it. */
 static bool lacks_quorum(const struct node *n, const struct raft_view *view)
 {
     return !n->seen.leader && n->seen.role &&

@@ -14,9 +14,9 @@
 #include "base/units.h"
 #include "core/node/internal.h"
 
-/* After PATIENCE_MIN_MS without a link, another address is tried. For the most likely address
- * this time grows fourfold each time, up to the maximum. It stays short while another member
- * reports an address, because the member may well be there. */
+/* After PATIENCE_MIN_MS without a link, another address is tried. For the most likely address this
+ * timeout grows fourfold each time, up to the maximum. It stays short while another member reports
+ * an address, because the member may well be there. */
 enum {
     PATIENCE_MIN_MS = 1000,
     PATIENCE_TOLD_MS = 4000,
@@ -33,7 +33,8 @@ static const struct node_address *where_find(const struct node *n, raft_id id)
     return NULL;
 }
 
-/* A new row replaces that of a server that is no longer listed, so there is always space. */
+/* Returns the dial state of this node, and creates it if needed. A new row replaces that of a
+ * server that is no longer listed, so there is always space. */
 static struct node_address *where_get(struct node *n, raft_id id)
 {
     const struct node_address *known = where_find(n, id);
@@ -121,7 +122,8 @@ static void try_place(struct node *n, struct node_address *w, enum node_place pl
     n->addresses.mark++;
 }
 
-/* The next place with another address. */
+/* Returns the next source that gives a different address than the listed one, or else
+ * NODE_PLACE_LISTED. */
 static enum node_place next_place(const struct node *n, const struct node_address *w)
 {
     const char *listed = known_address(n, w->id);
@@ -135,7 +137,8 @@ static enum node_place next_place(const struct node *n, const struct node_addres
     return place;
 }
 
-/* If the member has no link to us either, it is down or cut off. Then it has not moved. */
+/* Returns true if another member reports an address for this member, or if it has contacted us
+ * since our link went down. Otherwise it is down or cut off, and has not moved. */
 static bool may_have_moved(const struct node *n, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
@@ -144,8 +147,8 @@ static bool may_have_moved(const struct node *n, raft_id id)
            (peer && (peer->met >= peer->lost || peer->heard > peer->lost));
 }
 
-/* Is it dialled where it answered last, or else at its address in the membership? It will most
- * likely answer there again. */
+/* Returns true if the member is being dialed at its most likely address: where it last answered, or
+ * else its address in the membership. */
 static bool is_likely(const struct node *n, const struct node_address *w)
 {
     const struct node_peer *peer = known_find(n, w->id);
@@ -185,7 +188,8 @@ void address_failed(struct node *n, raft_id id, bool is_unresolved)
     }
 }
 
-/* A learner asks for no votes, so it cannot tell whether the voters have a quorum. */
+/* Returns advice for a missing quorum. A learner gets its own advice, because it asks for no votes
+ * and so cannot know whether the voters have a quorum. */
 const char *node_quorum_advice(const struct node *n, const char *usual)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -227,7 +231,8 @@ void address_lost(struct node *n, raft_id id)
 
 /* ---- Members found elsewhere ---- */
 
-/* The address at which this node reaches the member, if the membership has another one; else "". */
+/* Returns the address at which this node reaches the member if the membership lists a different
+ * one, or else "". */
 static const char *own_found(const struct node *n, const struct raft_member *member)
 {
     const struct node_peer *peer = known_find(n, member->id);
@@ -249,9 +254,9 @@ static bool is_name(const char *address)
     return address[0] != '[' && address[strspn(address, "0123456789.:")] != 0;
 }
 
-/* The member's address in its hello, if the membership may get it; else "". A host name is not
- * replaced by a number: it is resolved again for each connection, and is correct again when the
- * name server is. */
+/* Returns the address from the member's hello if it may replace the one in the membership, or else
+ * "". A host name is never replaced by a numeric address, because the name is resolved again for
+ * each connection, and is correct again once the name server is. */
 static const char *next_address(const struct node *n, const struct raft_member *member)
 {
     const char *said = said_address(n, member->id);
@@ -277,7 +282,7 @@ static void tell_found(const struct node *n, struct peer_hello *hello, bool for_
 
 void address_tell(const struct node *n, struct peer_hello *hello)
 {
-    /* the ones the leader waits for come first, because only PEER_FOUND_MAX fit */
+    /* the addresses that the leader waits for come first, because only PEER_FOUND_MAX fit */
     tell_found(n, hello, true);
     tell_found(n, hello, false);
 }
@@ -312,8 +317,8 @@ static bool is_listed(const struct raft_membership *m, uint32_t mark)
     return false;
 }
 
-/* Did another member get this member's old address, while our link to it is up? Then it may be
- * at either address. */
+/* Returns true if our link to this member is up, and another member has got its old address. It may
+ * then be at either address. */
 static bool stays_linked(const struct node *n, const struct node_address *w)
 {
     const struct node_peer *peer = known_find(n, w->id);
@@ -321,7 +326,7 @@ static bool stays_linked(const struct node *n, const struct node_address *w)
     return peer && peer->up && is_listed(raft_membership(n->raft), w->listed);
 }
 
-/* When the address of a member changes, it is dialled at the new one. */
+/* Dials each member whose address in the membership has changed at the new address. */
 static void review(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -340,8 +345,9 @@ static void review(struct node *n)
     n->addresses.index = m->index;
 }
 
-/* Does this member reach the other one at this address, and not at the one in the membership?
- * What it reported before its link went down may be outdated. */
+/* Returns true if the member `by` reaches `member` at `address`, and not at the one in the
+ * membership. A report counts only while our link to `by` is up, because it may be outdated
+ * otherwise. */
 static bool finds(const struct node *n, raft_id by, const struct raft_member *member,
                   const char *address)
 {
@@ -375,8 +381,9 @@ static bool is_single(const struct raft_membership *m)
     return nodes == 1;
 }
 
-/* A single node is at the address that it has at its start: no other node can check it. An
- * invitation is for its address only. */
+/* Returns true if the membership should list `member` at `address`, because all other members reach
+ * it there. A single node, which no other node can check, keeps the address that it has at its
+ * start. An invitation never moves. */
 static bool has_moved(const struct node *n, const struct raft_membership *m,
                       const struct raft_member *member, const char *address)
 {
@@ -418,7 +425,8 @@ const struct raft_member *address_owner(const struct node *n, const struct peer_
     return NULL;
 }
 
-/* The host was probably rebuilt, and the new node has another id. */
+/* Explains an address conflict. If the owner does not answer, its host was probably rebuilt, and
+ * the new node has another id. */
 void address_taken_text(const struct node *n, const struct raft_member *owner, raft_id id,
                         char why[PEER_WHY_SIZE])
 {

@@ -1,5 +1,5 @@
-/* address.h - at which address each member is dialled, and how the membership gets the new
- * address of a member that moved. address.c explains the rules. */
+/* address.h - chooses the address at which each member is dialed, and updates the membership when a
+ * member has moved. address.c explains the rules. */
 #ifndef RAFTD_CORE_NODE_PEERS_ADDRESS_H
 #define RAFTD_CORE_NODE_PEERS_ADDRESS_H
 
@@ -17,40 +17,50 @@ enum node_place {
     NODE_PLACES
 };
 
-struct node_address { /* the address to dial for one member or founder */
+struct node_address { /* which address is dialed for one member or founder */
     raft_id id;
-    enum node_place place; /* which of its addresses is dialled */
-    mono_ms since;         /* since when it is dialled there, or the link is lost */
+    enum node_place place; /* the source of the address that is dialed */
+    mono_ms since;         /* when dialing there began, or the link was lost */
     uint32_t patience_ms;  /* without a link for this time, the next address is tried */
     uint32_t listed;       /* CRC32C of the address in the membership; 0: not known */
-    bool is_unresolved;    /* as in the signs of the last failed dial */
+    bool is_unresolved;    /* the last failed dial could not resolve its name */
 };
 
 struct addresses {
     struct node_address items[NODE_ADDRESSES_MAX];
     uint32_t count;
     raft_index index; /* of the membership that was compared last */
-    uint64_t mark;    /* changes when another address is dialled */
+    uint64_t mark;    /* changes when another address is dialed */
 };
 
-/* The address to dial. `listed`: the one in the membership or the configuration. */
+/* Returns the address at which to dial the member now. `listed` is its address in the membership or
+ * the configuration. */
 const char *address_to_dial(const struct node *n, raft_id id, const char *listed);
-void address_met(struct node *n, raft_id id); /* a new process of this member sent its hello */
-/* A connection to the dialled address failed. */
+/* Returns to dialing the member's listed address, because a new process of it has sent its
+ * hello. */
+void address_met(struct node *n, raft_id id);
+/* Records a failed connection to the member, and switches to its next possible address after a
+ * timeout. */
 void address_failed(struct node *n, raft_id id, bool is_unresolved);
-void address_lost(struct node *n, raft_id id); /* our link to it went down */
-/* Where the sender of this hello reaches the member; "": it does not say. */
+/* Restarts the timeout for the member's current address, because our link to it went down. */
+void address_lost(struct node *n, raft_id id);
+/* Returns the address at which the sender of this hello reaches the member `id`, or "" if the hello
+ * names none. */
 const char *address_found(const struct peer_hello *hello, raft_id id);
-/* Is the member reached at its address in the membership? */
+/* Returns true if the member is reached at its address in the membership. */
 bool address_works(const struct node *n, const struct raft_member *member);
-/* adds the members that this node reaches at another address */
+/* Adds to our hello the members that this node reaches at a different address than the membership
+ * lists. */
 void address_tell(const struct node *n, struct peer_hello *hello);
-/* `mark`, mixed with what address_tell() adds */
+/* Mixes the addresses that address_tell() reports into the given hash, and returns the result. */
 uint64_t address_mark(const struct node *n, uint64_t mark);
-void address_turn(struct node *n); /* also corrects the membership, if this node leads */
-/* Another member at the address of this change, however it is spelled. NULL: none. */
+/* Dials members at their new addresses. If this node leads, also corrects the address of a moved
+ * member in the membership. */
+void address_turn(struct node *n);
+/* Returns another member that has the address of this change, in any spelling, or NULL. */
 const struct raft_member *address_owner(const struct node *n, const struct peer_change *change);
-/* Why node `id` cannot have the address of that member, and what to do. */
+/* Writes into `why` that node `id` cannot have the address of the member `owner`, and what to
+ * do. */
 void address_taken_text(const struct node *n, const struct raft_member *owner, raft_id id,
                         char why[PEER_WHY_SIZE]);
 

@@ -10,21 +10,25 @@
 
 struct node;
 
-/* For an address of another node that cannot be reached. */
+/* The advice for an address of another node that cannot be reached. */
 #define CONTACT_ADVICE "check listen, advertise and the firewall there"
 
-void contact_heard(struct node *n, raft_id from); /* a Raft message came from this node */
-/* the leader reported this member in row `row` */
+/* Records that a Raft message has arrived from the node `from`. */
+void contact_heard(struct node *n, raft_id from);
+/* Records when a member last answered the leader, from entry `row` of the leader's report. */
 void contact_told(struct node *n, const struct peer_progress *p, uint32_t row);
-/* Time since the member last answered this node or a leader. If neither is known: since this
- * process started. Never 0. */
+/* Returns the milliseconds since the member last answered this node or a leader, or since this
+ * process started if neither is known. Never returns 0. */
 uint64_t contact_since_answer(const struct node *n, raft_id id, mono_ms now);
-/* For a leader: how long the member has not answered; 0: it answers. */
+/* On the leader, returns how long the member has not answered, or 0 if it answers. */
 uint64_t contact_silent_ms(const struct node *n, raft_id id, mono_ms now);
-/* Does this node reach the member, whose process has never connected back? Then `why` says so. */
+/* Returns true, and explains it in `why`, if this node reaches the member but the member's process
+ * has never connected back. */
 bool contact_is_one_way(const struct node *n, raft_id id, char why[PEER_WHY_SIZE]);
 enum peer_disk contact_disk(const struct node *n, raft_id id);
 enum raft_ability contact_disk_ability(enum peer_disk disk);
-void contact_tell_disks(struct node *n); /* to the core, before it changes members or hands over */
+/* Passes the condition of the members' disks to the consensus core, before that changes members or
+ * hands over. */
+void contact_tell_disks(struct node *n);
 
 #endif

@@ -1,12 +1,12 @@
-/* While its original is away, a copy of a data directory looks like a member that has moved. Two
- * facts tell them apart, and both outlast a restart:
+/* While its original is down, a copy of a data directory looks like a member that has moved. Two
+ * facts distinguish them, and both survive a restart:
  *
  * - Each node remembers the last process of each member that its link has reached. A directory that
- *   has moved counts its starts on from there.
+ *   has moved continues to count its starts from there.
  * - A node that a member has refused as a copy says so in its hello. So one member's proof counts
  *   for all, however often the copy starts.
  *
- * Neither counts against a process that answers at the member's address. */
+ * Neither fact counts against a process that answers at the member's address. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,7 +21,8 @@ static uint32_t said_by(const struct peer_hello *hello)
     return crc32c(0, hello->address, strlen(hello->address));
 }
 
-static uint32_t row_of(const struct copies *c, raft_id id) /* c->count: it has none */
+/* Returns the position of the member's row, or c->count if it has none. */
+static uint32_t row_of(const struct copies *c, raft_id id)
 {
     uint32_t at = 0;
 
@@ -31,7 +32,8 @@ static uint32_t row_of(const struct copies *c, raft_id id) /* c->count: it has n
     return at;
 }
 
-/* There is one in a full table, which is longer than a membership. */
+/* Returns the position of a row whose node is not a member. A full table has such a row, because it
+ * is longer than a membership. */
 static uint32_t unlisted_row(const struct node *n)
 {
     uint32_t at = 0;
@@ -54,7 +56,7 @@ void copies_link_up(struct node *n, const struct peer_hello *hello)
                                     said_by(hello)};
 }
 
-/* The member that has the sender's data directory, or NULL. */
+/* Returns the member that has the sender's id and data directory, or NULL. */
 static const struct raft_member *member_of(const struct node *n, const struct peer_hello *hello)
 {
     const struct raft_member *member = membership_find(raft_membership(n->raft), hello->id);
@@ -62,8 +64,9 @@ static const struct raft_member *member_of(const struct node *n, const struct pe
     return member && uuid_equal(&member->store, &hello->store) ? member : NULL;
 }
 
-/* The other process whose place the sender would take, or NULL. A later membership than ours may
- * have given it that place, and only the sender may be able to bring us that entry. */
+/* Returns the other process with the same data directory whose place the sender would take, or
+ * NULL. Also returns NULL if the sender has a later membership than ours, which may have given it
+ * that place, and which only the sender may be able to bring us. */
 static const struct original *displaced_by(const struct node *n, const struct peer_hello *hello)
 {
     const uint32_t at = row_of(&n->copies, hello->id);
@@ -94,7 +97,9 @@ static bool dials(const struct node *n, raft_id id, const char *listed)
     return strcmp(address_to_dial(n, id, listed), listed) == 0;
 }
 
-/* While we dial another address, the sender's word has to do. Its hello makes us dial this one. */
+/* Returns true if the sender of the hello is at the address `listed`. While we dial another
+ * address, the address in its hello has to be believed. That hello makes us dial the listed
+ * address. */
 static bool is_at(const struct node *n, const char *listed, const struct peer_hello *hello,
                   const char *reached)
 {
@@ -126,8 +131,9 @@ static bool is_only_voter(const struct raft_membership *m, raft_id id)
     return member && member->role == RAFT_VOTER && membership_voters(m) == 1;
 }
 
-/* A copy of the only voter needs no answer to lead, so it could give the learners a term that its
- * original lacks. Any other copy has to name an address of its own to get answers. */
+/* Holds back a possible copy until our link has reached it. A copy of the only voter needs no
+ * answer to lead, so it could give the learners a term that its original lacks. Any other copy has
+ * to name an address of its own to get answers. */
 bool copies_awaits_link(const struct node *n, raft_id id)
 {
     const struct peer_hello *hello = node_peer_hello(n, id);
@@ -136,8 +142,8 @@ bool copies_awaits_link(const struct node *n, raft_id id)
     return o && (is_only_voter(raft_membership(n->raft), id) || claims_move(n, o, hello));
 }
 
-/* The kernel accepts connections for a process that stands still. So the original may be there, and
- * the wait before the other address is tried begins again. */
+/* Restarts the wait before a possible copy's address is tried, because the original may still be at
+ * the listed one: the kernel accepts connections even for a frozen process. */
 void node_peer_mute(struct node *n, raft_id peer)
 {
     const struct peer_hello *hello = node_peer_hello(n, peer);
@@ -150,7 +156,8 @@ void node_peer_mute(struct node *n, raft_id peer)
 
 /* ---- This node as a copy ---- */
 
-/* `raftctl recover` ends it, because that writes a new membership. */
+/* Returns true if this node was refused as a copy under the current membership. `raftctl recover`
+ * clears that, because it writes a new membership. */
 bool copies_is_copy(const struct node *n)
 {
     return n->copies.refused_at != 0 && n->copies.refused_at == raft_membership(n->raft)->index;
@@ -162,7 +169,8 @@ static void set_refused_at(struct copies *c, raft_index index)
     c->refused_at = index;
 }
 
-/* A member whose link has reached the copy refuses the original in the same way. */
+/* Records the refusal, unless this process was just confirmed as the original. A member whose link
+ * has reached the copy refuses the original in the same way. */
 void copies_refused(struct node *n)
 {
     if (n->now >= n->copies.confirmed_until) {
@@ -170,7 +178,8 @@ void copies_refused(struct node *n)
     }
 }
 
-/* Messages come over the sender's link, and its hello says if that has another address. */
+/* Confirms this process as the original. The message came over the sender's link, and the sender's
+ * hello would say if that link used a different address than ours. */
 void copies_heard(struct node *n, raft_id from)
 {
     const struct peer_hello *hello = node_peer_hello(n, from);
@@ -181,7 +190,8 @@ void copies_heard(struct node *n, raft_id from)
     }
 }
 
-/* ---- Bytes: refused_at, the number of rows, the rows, and a sum with format and store ---- */
+/* ---- Encoding: refused_at, the row count, the rows, and a checksum that covers format and store
+ * ---- */
 
 enum { FORMAT = 1, ROW_BYTES = 4 + sizeof(struct uuid) + 8 + 8 + 4 };
 static_assert(8 + 1 + NODE_ADDRESSES_MAX * ROW_BYTES + 4 <= NODE_COPIES_BYTES_MAX,
@@ -232,6 +242,7 @@ bool node_restore_copies(struct node *n, const void *data, size_t size)
     }
     const uint32_t expected = sum(n, data, size - c.left);
     const bool is_whole = read.count == count && cursor_u32(&c) == expected && !c.bad;
-    n->copies = is_whole ? read : (struct copies){.edits = 1}; /* so the bytes are replaced */
+    /* the edit makes the caller overwrite the bad bytes */
+    n->copies = is_whole ? read : (struct copies){.edits = 1};
     return is_whole;
 }

@@ -1,5 +1,5 @@
-/* copies.h - tells a copy of a member's data directory from a member that has moved. copies.c
- * explains the rules, and its other functions are in node.h. */
+/* copies.h - distinguishes a copy of a member's data directory from a member that has moved.
+ * copies.c explains the rules, and its other functions are declared in node.h. */
 #ifndef RAFTD_CORE_NODE_PEERS_COPIES_H
 #define RAFTD_CORE_NODE_PEERS_COPIES_H
 
@@ -15,17 +15,25 @@ struct original { /* the last process of a member that our link has reached */
 struct copies {
     struct original rows[NODE_ADDRESSES_MAX];
     uint32_t count;
-    raft_index refused_at;   /* our membership when we were refused as a copy; 0: we were not */
-    mono_ms confirmed_until; /* a member has just reached this process at the member's address */
+    /* index of our membership when we were refused as a copy; 0 if we were not */
+    raft_index refused_at;
+    /* until then this process counts as the original, because a member reached it at its listed
+     * address */
+    mono_ms confirmed_until;
     uint64_t edits;
 };
 
 void copies_link_up(struct node *n, const struct peer_hello *hello);
-/* Do the messages of this node count only when our link has reached its process? */
+/* Returns true if the messages of this node must be ignored until our link has reached its process,
+ * because it may run from a copied data directory. */
 bool copies_awaits_link(const struct node *n, raft_id id);
 
-bool copies_is_copy(const struct node *n);       /* this node itself */
-void copies_refused(struct node *n);             /* a member has refused this node as a copy */
-void copies_heard(struct node *n, raft_id from); /* a member has sent a message */
+/* Returns true if this node has been refused as a copy of a data directory. */
+bool copies_is_copy(const struct node *n);
+/* Records that a member has refused this node as a copy of a data directory. */
+void copies_refused(struct node *n);
+/* Confirms this node as the original if the member that sent a message reaches it at its listed
+ * address. */
+void copies_heard(struct node *n, raft_id from);
 
 #endif

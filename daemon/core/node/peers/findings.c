@@ -84,7 +84,8 @@ void node_set_finding(struct node *n, enum problem_code code, const char *detail
     node_set_finding_on(n, n->config.raft.id, code, detail);
 }
 
-/* What one member has found on another counts only while that member leads. */
+/* Returns true if the finding is still valid. What one member has found on another counts only
+ * while the finder leads. */
 static bool counts(const struct node *n, const struct peer_finding *f)
 {
     return f->member == n->config.raft.id && f->by == f->member
@@ -120,7 +121,8 @@ bool findings_take_news(struct node *n)
     return has_news;
 }
 
-/* Critical findings come first, in case not all fit. A follower sends its records only to a new leader. */
+/* Collects the findings to report, critical ones first in case not all fit. A follower sends its
+ * service records only to a new leader. */
 struct peer_problems findings_tell(const struct node *n)
 {
     const raft_id self = n->config.raft.id;
@@ -146,7 +148,8 @@ struct peer_problems findings_tell(const struct node *n)
         sends_services ? services_send(&n->findings.services, (service_time)n->now) : NULL};
 }
 
-/* Is this a finding that the message replaces? A node knows best what it has found on itself. */
+/* Returns true if a message from `from` replaces this finding. What a node has found on itself is
+ * never replaced, because it knows best. */
 static bool is_told_by(const struct node *n, const struct peer_finding *f, raft_id from,
                        bool is_report)
 {

@@ -9,18 +9,21 @@ struct node;
 
 struct formation {
     struct uuid cluster;                     /* the id if this node founds a cluster */
-    char member_list[PEER_MEMBER_LIST_SIZE]; /* the `member` lines, as hellos have them */
+    char member_list[PEER_MEMBER_LIST_SIZE]; /* the `member` lines, in the form that hellos use */
     uint64_t token; /* the request of the client that waits for `bootstrap`; 0: none */
     mono_ms deadline;
 };
 
-void formation_init(struct node *n, const struct uuid *fresh_cluster); /* random */
+/* Prepares the founding of a cluster. `fresh_cluster` is the random id that the cluster would
+ * get. */
+void formation_init(struct node *n, const struct uuid *fresh_cluster);
 void formation_turn(struct node *n);
 void bootstrap_turn(struct node *n);
 bool bootstrap_cancel(struct node *n, uint64_t token);
 mono_ms formation_deadline(const struct node *n);
-/* Why this node is in no cluster, and what to do: a node refused it, it waits for a node, or
- * nothing is configured. Returns the host of a member that calls, if that is the reason, or NULL. */
+/* Writes why this node is in no cluster, and what to do: a node refused it, it waits for a node, or
+ * nothing is configured. Returns the host of a member that keeps dialing it, if that is the reason,
+ * or else NULL. */
 const char *formation_reason(const struct node *n, char *text, size_t size);
 
 #endif

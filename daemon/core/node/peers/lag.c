@@ -33,8 +33,9 @@ static bool has_reached(const struct node *n, const struct raft_view *view, stru
     return state_index(n->state) >= mark.commit && view->last >= mark.saved;
 }
 
-/* A node that reaches each mark late stays behind. A time without a leader does not make a node
- * behind, and the leader's messages cause the turns, so there is no deadline. */
+/* Updates whether this follower is behind or cut off. A node that reaches each of the leader's
+ * positions late stays behind. Time without a leader does not make a node behind, and the leader's
+ * messages cause turns, so no deadline is needed. */
 void lag_turn(struct node *n)
 {
     struct lag *l = &n->lag;

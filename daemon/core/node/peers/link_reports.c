@@ -12,7 +12,8 @@ static uint32_t place_of(const struct link_reports *all, raft_id id)
     return i;
 }
 
-/* NULL: it is no member. A new row may replace that of a former member. */
+/* Returns the member's row, and creates it if needed, possibly in place of a former member's.
+ * Returns NULL if `id` is not a member. */
 static struct link_report *row_of(struct node *n, raft_id id)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -89,7 +90,8 @@ static bool is_silent(const struct peer_progress *told, raft_id id)
     return true;
 }
 
-/* A learner never leads, so two learners need no link. */
+/* Returns true if this node needs a link to `other`. Two learners need none, because a learner
+ * never leads. */
 static bool is_needed(const struct node *n, const struct raft_member *other)
 {
     return other->id != n->config.raft.id && !membership_is_invitation(&other->store) &&
@@ -97,7 +99,8 @@ static bool is_needed(const struct node *n, const struct raft_member *other)
             membership_is_voter(raft_membership(n->raft), n->config.raft.id));
 }
 
-/* The time for which a member was down does not count against the link to it. */
+/* Returns true if the link to the member has been missing for raft_lag_limit(), and updates its
+ * start time. Time in which the member was down does not count. */
 static bool has_lasted(struct node *n, const struct peer_progress *told, raft_id id)
 {
     struct link_report *row = row_of(n, id);
@@ -131,7 +134,8 @@ struct peer_links link_reports_own(struct node *n, const struct peer_progress *t
 
 /* ---- The mesh ---- */
 
-/* A member says nothing about one that was added after its membership. */
+/* Enters one member's missing links into the mesh. A member that was added after the reporter's
+ * membership counts as not linked yet, because the report cannot cover it. */
 static void add_row(const struct raft_membership *m, const struct peer_links *links, uint32_t from,
                     struct mesh *out)
 {
@@ -160,7 +164,8 @@ static void mesh_as_told(const struct node *n, struct mesh *out)
     }
 }
 
-/* The links of a leader show in which members answer it, so they are left out. */
+/* Builds the mesh of missing links from the members' reports. The leader's links are left out,
+ * because they already show in which members answer it. */
 void link_reports_mesh(const struct node *n, struct mesh *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -188,9 +193,10 @@ void link_reports_turn(struct node *n)
     n->link_reports.told_core = index;
 }
 
-/* ---- A leader that strands a member ---- */
+/* ---- Members that are cut off from the leader ---- */
 
-/* Silence is not enough: a process that stands still is silent, and all its links stay up. */
+/* Returns true if the member is silent because a link between it and this leader is missing.
+ * Silence alone is not enough, because a frozen process is silent while all its links stay up. */
 static bool is_stranded(const struct node *n, const struct mesh *told, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
@@ -199,7 +205,8 @@ static bool is_stranded(const struct node *n, const struct mesh *told, raft_id i
            (!(peer && peer->up) || mesh_lacks(told, MESH_LASTING, id, n->config.raft.id));
 }
 
-/* The last report of a stranded member is old, so only its lasting losses count. */
+/* Compares the voter's links with this leader's. The last report of a cut-off member is old, so
+ * only its long-missing links count. */
 struct link_gain link_reports_gain(const struct node *n, raft_id voter)
 {
     const struct raft_membership *m = raft_membership(n->raft);

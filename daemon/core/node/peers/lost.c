@@ -20,7 +20,7 @@ bool lost_by_recovery(const struct node *n, const struct raft_tombstone *gone)
     return together > 1;
 }
 
-/* Returns the row of that id, or else the one whose last call is the oldest. */
+/* Returns the row of this id, or else the row whose last dial is the oldest. */
 static struct lost_member *row_for(struct lost *l, raft_id id)
 {
     struct lost_member *oldest = l->rows;
@@ -53,13 +53,14 @@ bool lost_note_call(struct node *n, raft_id id, const struct peer_refusal *ours)
     return row->has_leader;
 }
 
-/* Does this row stand for a lost member that runs without a leader? */
+/* Returns true if this row describes a lost member that is running without a leader. */
 static bool is_running(const struct node *n, const struct lost_member *row)
 {
     return row->is_lost && !row->has_leader && n->now < row->last + PEER_SLOW_CALL_MS;
 }
 
-/* ---- A lost member may call only some members. So each one has a finding, such as " 1 3" ---- */
+/* ---- A lost member may dial only some members, so each reports the ids as a finding, like " 1 3"
+ * ---- */
 
 void lost_turn(struct node *n)
 {
@@ -74,7 +75,7 @@ void lost_turn(struct node *n)
     buf_done(&ids);
 }
 
-/* Returns the lowest id above `after` in that list, if it is below `lowest`; else `lowest`. */
+/* Returns the lowest id in `list` that is above `after` and below `lowest`, or else `lowest`. */
 static uint64_t lowest_in(const char *list, uint64_t after, uint64_t lowest)
 {
     while (*list) {
@@ -88,7 +89,8 @@ static uint64_t lowest_in(const char *list, uint64_t after, uint64_t lowest)
     return lowest;
 }
 
-/* Returns the next id that a member tells; 0: none. The finding of a member that is down is old. */
+/* Returns the lowest id above `after` that any member reports as lost and running, or 0. Findings
+ * of members that are down are outdated, and are skipped. */
 static raft_id next_told(const struct node *n, raft_id after)
 {
     const struct peer_finding *f;

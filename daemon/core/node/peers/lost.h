@@ -1,8 +1,9 @@
-/* lost.h - the removed members that still dial this node with their old data.
+/* lost.h - tracks removed members that still dial this node with their old data. A *lost* member is
+ * one that `recover` has removed.
  *
- * `recover` keeps the cluster id, so the members that it has removed are refused like any removed
- * one. Such a refusal silences a node of each release, unless that node has a leader. So a process
- * that keeps dialling as a member belongs to a second cluster. */
+ * `recover` keeps the cluster id, so lost members are refused like any removed member. Such a
+ * refusal silences a node of any release, unless that node has a leader. So a process that keeps
+ * dialing as a member belongs to a second cluster. */
 #ifndef RAFTD_CORE_NODE_PEERS_LOST_H
 #define RAFTD_CORE_NODE_PEERS_LOST_H
 
@@ -13,19 +14,21 @@ struct node;
 struct lost_member {
     raft_id id; /* 0: this row is free */
     struct peer_caller caller;
-    bool is_lost;        /* lost_by_recovery() */
-    bool has_leader;     /* its calls show that */
-    mono_ms first, last; /* of the calls that have followed each other */
+    bool is_lost;        /* see lost_by_recovery() */
+    bool has_leader;     /* it has kept dialing for so long that it must have a leader */
+    mono_ms first, last; /* times of the first and last of its consecutive dials */
 };
 
 struct lost {
     struct lost_member rows[RAFT_MEMBERS_MAX];
 };
 
-/* Was it removed together with others? Only `recover` does that. */
+/* Returns true if the member was removed together with others, which only `recover` does. */
 bool lost_by_recovery(const struct node *n, const struct raft_tombstone *gone);
-/* Notes that this node has refused a removed member. True: that member has a leader. */
+/* Records that this node has refused a removed member. Returns true if that member must have a
+ * leader, and so belongs to a second cluster. */
 bool lost_note_call(struct node *n, raft_id id, const struct peer_refusal *ours);
-void lost_turn(struct node *n); /* tells the other members which lost ones run without a leader */
+/* Publishes, as a finding, which lost members run without a leader. */
+void lost_turn(struct node *n);
 
 #endif

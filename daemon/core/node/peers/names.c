@@ -8,15 +8,15 @@
 
 /* ---- The table ---- */
 
-/* An entry that was not committed may be replaced by one that adds the same id at the same index,
- * so the store has to match too. */
+/* Returns true if the row holds the name of this member. The store has to match too, because an
+ * uncommitted entry may be replaced by one that adds the same id at the same index. */
 static bool belongs_to(const struct member_name *row, const struct raft_member *member)
 {
     return member && row->id == member->id && row->name.session == member->session &&
            uuid_equal(&row->store, &member->store);
 }
 
-/* The number of its row; `count`: it has none. */
+/* Returns the position of the member's row, or t->count if it has none. */
 static uint32_t place_of(const struct names *t, const struct raft_member *member)
 {
     uint32_t i = 0;
@@ -40,8 +40,8 @@ static bool is_of_member(const struct node *n, const struct member_name *row)
            belongs_to(row, membership_find(raft_membership_committed(n->raft), row->id));
 }
 
-/* The index of the entry that removed the member of this row. 0: there is none, or its id has been
- * used again since. */
+/* Returns the index of the entry that removed the member of this row, or 0 if there is none or its
+ * id has been reused since. */
 static raft_index removed_at(const struct node *n, const struct member_name *row)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -72,7 +72,8 @@ static void forget_earliest_removed(struct node *n)
     }
 }
 
-/* The name that a member has given itself, or has got with its invitation. */
+/* Builds the name record for a name that a member has given itself, or has got with its
+ * invitation. */
 static struct peer_name own_name(uint64_t incarnation, const char *text, struct peer_site site)
 {
     struct peer_name name = {.incarnation = incarnation, .site = site};
@@ -106,8 +107,8 @@ static void enter(struct node *n, const struct raft_member *member, struct peer_
     t->edits++;
 }
 
-/* Passes the name of an invitation on to the member that has taken it up, because that member has
- * another store and session. Its first hello replaces the name. */
+/* Passes the name of an invitation on to the member that has accepted it, which has another store
+ * and session. The member's first hello replaces the name. */
 static void keep_invited_names(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -124,7 +125,7 @@ static void keep_invited_names(struct node *n)
     }
 }
 
-/* Drops the rows of nodes that are no members, and whose removal is not on record. */
+/* Drops the rows of nodes that are not members and have no tombstone. */
 static void forget_strangers(struct node *n)
 {
     struct names *t = &n->names;
@@ -140,7 +141,8 @@ static void forget_strangers(struct node *n)
 
 /* ---- Learning ---- */
 
-/* NULL also if the last hello with its id came from another data directory. */
+/* Returns the member's peer record, or NULL if there is none or its last hello came from another
+ * data directory. */
 static const struct node_peer *peer_of(const struct node *n, const struct raft_member *member)
 {
     const struct node_peer *peer = known_find(n, member->id);
@@ -394,7 +396,8 @@ int node_name_refusal(const struct node *n, const char *name, char why[NODE_MESS
 
 enum { LEARN_TIMEOUTS = 2 }; /* election timeouts for which a new leader waits for unknown names */
 
-/* The member with that name; or the same invitation, if it has another name. 0: none. */
+/* Returns the member that already has the invitation's name, or the invited id itself if it was
+ * invited under another name. Returns 0 if there is no conflict. */
 static raft_id rival_of(const struct node *n, const struct peer_change *change)
 {
     const struct raft_member *own = membership_find(raft_membership(n->raft), change->id);
@@ -431,8 +434,8 @@ int names_check_change(const struct node *n, const struct peer_change *change,
     return core_may_change(n) ? -RD_EALREADY_MEMBER : -RD_ENOT_READY;
 }
 
-/* ---- Bytes: the number of rows, the rows, and a sum that includes format and cluster. Then the
- * same for the sites of those rows, which a stored file may lack ---- */
+/* ---- Encoding: the row count, the rows, and a checksum that covers format and cluster. The sites
+ * of the rows follow in the same form, but a stored file may lack them ---- */
 
 enum { FORMAT = 1, ROW_BYTES_MAX = 4 + sizeof(struct uuid) + 8 + 8 + 1 + PEER_NAME_SIZE - 1 };
 enum { SITE_BYTES_MAX = 4 + 1 + PEER_NAME_SIZE - 1 };
@@ -451,7 +454,8 @@ uint64_t node_names_edits(const struct node *n)
     return n->names.edits;
 }
 
-/* Appends the sites of as many rows as fit. The sum includes the names, which begin at `start`. */
+/* Appends the sites of as many rows as fit. The checksum also covers the names, which begin at
+ * `start`. */
 static void save_sites(const struct node *n, size_t start, struct buf *out)
 {
     const size_t count_at = out->size;
@@ -493,7 +497,8 @@ void node_save_names(const struct node *n, struct buf *out)
     }
 }
 
-/* Reads a length and so many bytes into zeros. False: they are missing, or too many. */
+/* Reads a length byte and that many bytes into `text`, which must be zeroed. Returns false if the
+ * bytes are missing or too many. */
 static bool read_text(struct cursor *c, char text[PEER_NAME_SIZE])
 {
     const size_t size = cursor_u8(c);
@@ -506,7 +511,8 @@ static bool read_text(struct cursor *c, char text[PEER_NAME_SIZE])
     return true;
 }
 
-/* False also for what a hello cannot carry. */
+/* Decodes one saved row. Returns false if it is corrupt, or has values that a hello cannot
+ * carry. */
 static bool read_row(struct cursor *c, struct member_name *row)
 {
     *row = (struct member_name){.id = cursor_u32(c)};
@@ -516,7 +522,8 @@ static bool read_row(struct cursor *c, struct member_name *row)
     return read_text(c, row->name.text) && row->name.incarnation <= INT64_MAX;
 }
 
-/* Gives the rows their sites, unless those are missing or corrupt. `c` is a cursor over `data`. */
+/* Restores the sites of the rows, unless they are missing or corrupt. `c` is a cursor over
+ * `data`. */
 static void restore_sites(struct node *n, struct cursor *c, const void *data, size_t size)
 {
     struct peer_site sites[NAMES_MAX] = {0};
@@ -546,7 +553,7 @@ bool node_restore_names(struct node *n, const void *data, size_t size)
     uint32_t expected = sum(n, data, size - c.left);
     is_whole = is_whole && cursor_u32(&c) == expected && !c.bad;
     n->names.count = is_whole ? count : 0;
-    n->names.edits += !is_whole; /* so that such bytes are replaced */
+    n->names.edits += !is_whole; /* the edit makes the caller overwrite the bad bytes */
     n->names.reviewed = 0;
     restore_sites(n, &c, data, size);
     return is_whole;

@@ -39,13 +39,14 @@ struct names {
 void names_turn(struct node *n);
 /* Writes a reason of the consensus core as a sentence, with the names of the members. */
 void names_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size);
-/* Enters the name in a change if that is an invitation in force. A name that is known stays. */
+/* Records the name from an invitation `change`, once that invitation is in the membership. A name
+ * that is already known stays. */
 void names_note_change(struct node *n, const struct peer_change *change);
-/* On the leader: may an invitation have its name? 0, also for other changes; -RD_ENOT_READY: it is
- * not known yet; or -RD_EALREADY_MEMBER and the reason. */
+/* On the leader, checks that an invitation's name is free. Returns 0 (also for other changes),
+ * -RD_ENOT_READY if that is not known yet, or -RD_EALREADY_MEMBER with the reason in `why`. */
 int names_check_change(const struct node *n, const struct peer_change *change,
                        char why[PEER_WHY_SIZE]);
-/* Fills in what our hello tells of this member. */
+/* Fills in the member's name and link state for our hello. */
 void names_tell(const struct node *n, const struct raft_member *member, struct peer_binding *out);
 
 #endif

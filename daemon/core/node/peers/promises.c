@@ -1,13 +1,13 @@
-/* Members remember each other's promises, to find a data directory that was put back to an
+/* Members remember each other's promises, to detect a data directory that was put back to an
  * earlier state, or a disk that lost confirmed data.
  *
  * When a process starts, its store must hold at least what earlier processes of this store have
- * told others. Terms never go back. Within one term an acknowledged entry is never removed; a
- * later term may remove it, so only the entries of the highest term are remembered. What others
- * remember is therefore compared with what the store held at the start of the process, and
- * promises of the process itself do not count.
+ * reported to others. Terms never go back. Within one term an acknowledged entry is never removed.
+ * A later term may remove it, so only the entries of the highest term are remembered. What others
+ * remember is therefore compared with what the store held at the start of the process, and promises
+ * of the process itself do not count.
  *
- * This is kept in memory only: a node that restarts has forgotten it. */
+ * The promises are kept only in memory, so a node that restarts forgets them. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -23,14 +23,15 @@ bool promises_is_late(const struct node *n, raft_id from, const struct peer_msg 
     return peer && msg->process && msg->process != peer->hello.process;
 }
 
-/* Is the sender's term durable? Pre-votes and granted pre-votes name a term in which no node is
- * yet. */
+/* Returns true if the term in `m` is durable on its sender. Pre-votes and granted pre-votes name a
+ * term that no node has entered yet. */
 static bool tells_its_term(const struct raft_msg *m)
 {
     return m->type != RAFT_MSG_PRE_VOTE && (m->type != RAFT_MSG_PRE_VOTE_REPLY || m->reject);
 }
 
-/* Up to this entry, the sender has the log of this term's leader durably; 0: it does not say. */
+/* Returns the index up to which `m` shows that its sender has this term's log durably, or 0 if `m`
+ * does not say. */
 static raft_index durable_index(const struct raft_msg *m)
 {
     bool is_acknowledged =
@@ -42,8 +43,8 @@ static raft_index durable_index(const struct raft_msg *m)
     return is_acknowledged && !m->reject ? m->index : 0;
 }
 
-/* The term of the uncommitted entry that the message acknowledges to this leader; else 0. For
- * committed entries it is not needed. */
+/* Returns the term of the uncommitted entry that `m` acknowledges to this leader, or else 0. The
+ * term of a committed entry is not needed. */
 static raft_term acknowledged_term(const struct node *n, const struct raft_view *view,
                                    const struct raft_msg *m)
 {
@@ -109,8 +110,8 @@ static bool is_lost(const struct raft_view *found, const struct peer_memory *see
            (seen->voted && found->vote != by);
 }
 
-/* No store can be that far ahead: the other node's memory is wrong, not our data
- * (raft_believes()). */
+/* Returns true if the remembered promises are further ahead than any store can be. Then the other
+ * node's memory is wrong, and not our data (raft_believes()). */
 static bool is_absurd(const struct raft_view *found, const struct peer_memory *seen)
 {
     return seen->term > found->term + RAFT_AHEAD_MAX ||
@@ -118,7 +119,7 @@ static bool is_absurd(const struct raft_view *found, const struct peer_memory *s
            seen->index > found->last + RAFT_AHEAD_MAX;
 }
 
-/* Is the sender in our cluster, or in one that this node would join now? */
+/* Returns true if the sender is in our cluster, or in a cluster that this node would join now. */
 static bool is_of_ours(const struct node *n, const struct peer_hello *hello)
 {
     const struct raft_view view = view_of(n);

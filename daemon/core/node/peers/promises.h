@@ -13,16 +13,19 @@ struct promises {
     uint64_t met; /* counts the members that came back as a new process */
 };
 
-/* Is the message from an earlier process of this node, which a new one has replaced? */
+/* Returns true if the message comes from an earlier process of the peer, which a new process has
+ * replaced. */
 bool promises_is_late(const struct node *n, raft_id from, const struct peer_msg *msg);
-/* call it before the message takes effect */
+/* Remembers the term, vote or entries that the sender promises with `m`. Call it before the message
+ * takes effect. */
 void promises_note(struct node *n, const struct raft_msg *m);
-/* The id has a new process or a new data directory. */
+/* Handles a new process of a peer. Its promises are forgotten if it has a new data directory.
+ * Otherwise our next hello reminds it of them. */
 void promises_meet(struct node *n, struct node_peer *peer, const struct peer_hello *hello);
-/* adds what we remember to our hello */
+/* Adds to a binding in our hello what we remember of that member's promises. */
 void promises_tell(const struct node *n, struct peer_binding *binding);
-/* Does the sender remember promises of ours that our data directory did not hold? Then this
- * process stops. */
+/* Stops this process if the sender remembers promises of ours that our data directory did not hold
+ * at the start. */
 void promises_judge(struct node *n, const struct peer_hello *hello);
 
 #endif

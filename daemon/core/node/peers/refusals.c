@@ -15,7 +15,8 @@ static struct node_refusal *find(const struct node *n, raft_id peer)
     return NULL;
 }
 
-/* Only a member knows our cluster id, and members are trusted. */
+/* Returns true if the refusal proves that this node was removed. It has to carry our cluster id,
+ * which only members know, and members are trusted. */
 static bool proves_removal(const struct node *n, const struct peer_refusal *refusal)
 {
     const struct raft_view view = view_of(n);
@@ -24,9 +25,10 @@ static bool proves_removal(const struct node *n, const struct peer_refusal *refu
            uuid_equal(&refusal->cluster, &view.cluster);
 }
 
-/* Other members may know of the removal before this node has the log up to it. Their refusals
- * are ignored while the leader sends that log, because it shows which of the clients' writes
- * were applied. If the leader is silent, the next refusal counts. */
+/* Returns true if a live leader other than `refuser` still talks to this node. Other members may
+ * know of the removal before this node has the log up to it. Their refusals are ignored while the
+ * leader sends that log, because it shows which of the clients' writes were applied. If the leader
+ * is silent, the next refusal counts. */
 static bool is_told_by_leader(const struct node *n, raft_id refuser)
 {
     const struct raft_view view = view_of(n);
@@ -49,8 +51,9 @@ mono_ms refusals_note_proof(struct node *n, const struct peer_refusal *refusal)
     return r->first_proof;
 }
 
-/* Is this node in a cluster with a leader, from which `recover` has split some members? Then it goes
- * on, also through an election, because the operator may have recovered the wrong side. */
+/* Returns true if this node is in a cluster with a leader, from which `recover` has split some
+ * members. The node then keeps running, even through an election, because the operator may have
+ * recovered the wrong side. */
 static bool is_split(const struct node *n)
 {
     return membership_find(raft_membership(n->raft), refusals_survivor(n, n->now)) != NULL;
@@ -70,7 +73,8 @@ void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refus
     struct node_refusal *r = find(n, peer);
     int code = refusal->code;
 
-    if (r && r->code == code && !refusal->is_copy) { /* a copy needs the latest advice */
+    /* a copied data directory needs the latest advice */
+    if (r && r->code == code && !refusal->is_copy) {
         r->lacks_data = r->lacks_data || refusal->lacks_data;
         return; /* both sides report the same refusal in turn, in different words: keep one text */
     }
@@ -198,7 +202,7 @@ static const char *address_of(const struct node *n, raft_id id)
     return listed ? listed : peer ? peer->hello.address : "";
 }
 
-/* A member ignores the refusals of nodes that are no members. */
+/* Returns the oldest refusal, or NULL. A member ignores refusals from non-members. */
 static const struct node_refusal *oldest(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -229,7 +233,8 @@ bool refusals_reason(const struct node *n, const char *before, char *text, size_
 /* A conflict is still reported for this long after its last sign, which covers slow dials. */
 enum { GRACE_MS = 3000 };
 
-/* Of several nodes, the lowest id is named while it goes on, so that the report stays the same. */
+/* Records the conflict. Of several nodes, the lowest id stays named while the conflict continues,
+ * so that the report does not change. */
 void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer)
 {
     if (peer > c->peer && n->now + GRACE_MS < c->until) {
@@ -254,9 +259,10 @@ const char *refusals_caller(const struct node *n, mono_ms now)
     return now < n->refusals.calls.until ? n->refusals.calls.host : NULL;
 }
 
-/* Has this node founded a cluster at the address of another cluster's member? Then it is the only
- * voter, and the calls go on. Those of a mistaken add-server end at once. Any program can
- * make such calls, because this node cannot check the certificate of another cluster. */
+/* Returns true if this node seems to have founded a cluster at the address of another cluster's
+ * member: it is the only voter, and that cluster keeps dialing. The dials of a mistaken add-server
+ * end at once. Any program can make such dials, because this node cannot check the certificate of
+ * another cluster. */
 static bool has_displaced_member(const struct node *n, mono_ms now)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -275,7 +281,9 @@ raft_id refusals_survivor(const struct node *n, mono_ms now)
     return now < n->refusals.survivor.until ? n->refusals.survivor.peer : 0;
 }
 
-/* A survivor does not dial the members that were added to the new cluster. */
+/* Returns a node of a second cluster that this node or a linked member has contact with, or 0.
+ * Other members' reports are needed because such a node does not dial members that were added to
+ * the new cluster. */
 static raft_id any_survivor(const struct node *n, mono_ms now)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -288,7 +296,7 @@ static raft_id any_survivor(const struct node *n, mono_ms now)
     return survivor;
 }
 
-/* Returns what to say of the node of the second cluster. */
+/* Returns the words that describe `id`, a node of the second cluster, in the warning. */
 static const char *survivor_text(const struct node *n, raft_id id)
 {
     const struct raft_membership *m = raft_membership(n->raft);

@@ -13,7 +13,7 @@ struct node_refusal {
     raft_id peer;
     int code;
     bool lacks_data; /* as in struct peer_refusal */
-    bool is_lost;    /* the same, and the peer has proved it */
+    bool is_lost;    /* as in struct peer_refusal, and the peer has proved it */
     char why[PEER_WHY_SIZE];
 };
 
@@ -24,14 +24,14 @@ struct failed_dial { /* the last attempt to connect to a node, if no hello has c
     char why[PEER_WHY_SIZE];
 };
 
-struct conflict { /* with a node of another cluster */
+struct conflict { /* contact with a node of another cluster */
     raft_id peer;
     mono_ms until;
 };
 
 struct calls_of_strangers { /* the dials of a cluster that this node is not in */
-    char host[48];          /* of the last one */
-    mono_ms first, last;    /* of those that have followed each other */
+    char host[48];          /* the host of the last dial */
+    mono_ms first, last;    /* times of the first and last of the consecutive dials */
     mono_ms until;
 };
 
@@ -39,8 +39,10 @@ struct refusals {
     struct node_refusal *items; /* NODE_REFUSALS_MAX, oldest first; NULL before the first refusal */
     uint32_t count;
     raft_index removed_at; /* a member proved that this entry removed this node; 0: none did */
-    mono_ms first_proof, last_proof; /* of the proofs that have followed each other */
-    /* it dials this node as a member of an earlier cluster, or `recover` has split it from ours */
+    /* times of the first and last of the consecutive proofs of removal */
+    mono_ms first_proof, last_proof;
+    /* a node that dials this one as a member of an earlier cluster, or that `recover` has split
+     * from ours */
     struct conflict survivor;
     struct conflict estranged; /* a member at whose address another cluster answers */
     struct calls_of_strangers calls;
@@ -52,28 +54,38 @@ void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refus
 /* Remembers why a connection to a member has failed. `why` is copied. */
 void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why,
                                bool is_mute);
-/* Returns NULL if no attempt has failed since the last hello of that member. Borrowed. */
+/* Returns the last failed dial to the member (borrowed), or NULL if none has failed since its last
+ * hello. */
 const struct failed_dial *refusals_failed_dial(const struct node *n, raft_id peer);
-/* Returns since when such refusals have proved that this node was removed; 0: this one does not. */
+/* Records a refusal that proves this node's removal, and returns the time of the first of the
+ * consecutive proofs. Returns 0 if this refusal proves nothing. */
 mono_ms refusals_note_proof(struct node *n, const struct peer_refusal *refusal);
-bool refusals_is_lost_to(const struct node *n, raft_id peer); /* by its last refusal */
-/* If the refusal proves that this node was removed, and no leader says otherwise: remember that,
- * and return true. */
+/* Returns true if the peer's last refusal says that `recover` has removed this node. */
+bool refusals_is_lost_to(const struct node *n, raft_id peer);
+/* Records this node's removal and returns true, if the refusal proves it and no leader says
+ * otherwise. */
 bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal);
-void refusals_forget(struct node *n, raft_id peer);              /* it accepts this node again */
-const char *refusals_advice(const struct node *n, raft_id peer); /* follows that text; or "" */
-const char *refusals_why(const struct node *n, raft_id peer);    /* NULL: it does not refuse us */
-/* A node that is no founder, and lists this node with another data directory; 0: none does. */
+/* Forgets the peer's refusal and failed dial, because it accepts this node again. */
+void refusals_forget(struct node *n, raft_id peer);
+/* Returns advice to append to the text from refusals_why(), or "". */
+const char *refusals_advice(const struct node *n, raft_id peer);
+/* Returns the text of the peer's refusal, or NULL if it does not refuse this node. */
+const char *refusals_why(const struct node *n, raft_id peer);
+/* Returns a node that is not a founder and lists this node with another data directory, or 0. Such
+ * a node proves that a cluster existed before. */
 raft_id refusals_witness(const struct node *n);
-/* Writes the oldest refusal as a clause after `before`. False: there is none, and `text` is
- * unchanged. */
+/* Writes `before` and the oldest refusal into `text`. Returns false, and leaves `text` unchanged,
+ * if there is none. */
 bool refusals_reason(const struct node *n, const char *before, char *text, size_t size);
-/* A dial has shown the conflict. It ends when the dials do. */
+/* Records that a dial has shown `peer` to be in another cluster. The conflict expires when the
+ * dials stop. */
 void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer);
-/* The host from which a member of another cluster has just dialled; NULL: none has. */
+/* Returns the host from which a member of another cluster has just dialed, or NULL. */
 const char *refusals_caller(const struct node *n, mono_ms now);
-raft_id refusals_survivor(const struct node *n, mono_ms now); /* 0: none */
-/* False: there is no contact with another cluster. */
+/* Returns the node of a second cluster with which this node has recently had contact, or 0. */
+raft_id refusals_survivor(const struct node *n, mono_ms now);
+/* Appends a warning about two clusters to `text`. Returns false if there is no contact with another
+ * cluster. */
 bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size);
 void refusals_free(struct node *n);
 

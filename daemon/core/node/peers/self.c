@@ -34,7 +34,8 @@ bool node_is_removed(const struct node *n)
     return view_of(n).removed || self_is_removed_in(n, raft_membership_committed(n->raft));
 }
 
-/* A node that has lost its data looks the same, until a member refuses it. */
+/* Returns true if this node is waiting for its first entries. A node that has lost its data looks
+ * the same, until a member refuses it. */
 bool node_awaits_entries(const struct node *n)
 {
     const struct raft_view view = view_of(n);
@@ -60,7 +61,8 @@ raft_id self_known_leader(const struct node *n, mono_ms now)
     return now < view.leader_contact + n->config.raft.election_timeout_ms ? view.leader : 0;
 }
 
-/* Before a node is a member, it cannot send requests to the leader. */
+/* Returns true if requests can reach the leader. A node that is not a member yet cannot send
+ * any. */
 bool self_reaches_leader(const struct node *n, const struct raft_view *view)
 {
     const struct node_peer *peer = known_find(n, view->leader);

@@ -27,7 +27,8 @@ void slowness_note(struct node *n, const struct raft_msg *m)
     s->vote_ms = m->type == RAFT_MSG_VOTE_REPLY ? took_ms : s->vote_ms;
 }
 
-/* UINT64_MAX: it has been silent for too long to tell. */
+/* Returns the member's recent round-trip time, or UINT64_MAX if it has been silent for too long to
+ * know. */
 static uint64_t answer_ms(const struct node *n, raft_id id, bool of_votes, mono_ms now)
 {
     const struct node_peer *peer = known_find(n, id);
@@ -45,7 +46,8 @@ static uint64_t answer_ms(const struct node *n, raft_id id, bool of_votes, mono_
     return now < peer->heard + 2 * (n->config.raft.election_timeout_ms + ms) ? ms : UINT64_MAX;
 }
 
-/* The time within which the fastest majority answers. UINT64_MAX: none does. */
+/* Returns the time within which the fastest majority answers, or UINT64_MAX if no majority
+ * answers. */
 static uint64_t majority_ms(const struct node *n, bool of_votes, mono_ms now)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -66,7 +68,9 @@ static uint64_t majority_ms(const struct node *n, bool of_votes, mono_ms now)
     return best;
 }
 
-/* A lease has to last until the next heartbeat is answered. It lasts 0.8 T, and delays vary. */
+/* Writes an explanation and returns true if the majority answers too slowly for a lease. A lease
+ * has to last until the next heartbeat is answered. It lasts 0.8 election timeouts, and delays
+ * vary. */
 bool slowness_of_answers(const struct node *n, mono_ms now, char *text, size_t size)
 {
     uint32_t timeout_ms = known_timeouts(n).shortest;

@@ -1,6 +1,7 @@
 /* A removed host still has its certificate and the cluster id, and can make up the rest of a hello.
  * But a sender that our log does not list may also be the leader, added by an entry that we lack.
- * So its link stays, and each message is judged when it arrives. Raft repeats what was dropped. */
+ * So its link stays, and each message is evaluated when it arrives. Raft repeats what was
+ * dropped. */
 #include "core/node/internal.h"
 
 enum { ADRIFT_TIMEOUTS = 4 }; /* longer than an election takes */
@@ -10,7 +11,8 @@ static mono_ms patience(const struct node *n)
     return ADRIFT_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
 }
 
-/* Its log ends before its addition, so a removal in that log may be out of date. */
+/* Returns true if this node's log ends before its own addition, so that a removal in that log may
+ * be out of date. */
 static bool is_joining(const struct node *n)
 {
     return !self_member(n) && !self_is_removed_in(n, raft_membership(n->raft));
@@ -23,7 +25,8 @@ static bool has_left(const struct node *n, raft_id id)
     return !membership_find(m, id) && membership_tombstone(m, id, NULL) && !is_joining(n);
 }
 
-/* Without a leader for so long that the members it knows may all be gone. */
+/* Returns true if this node has been without a leader for so long that the members it knows may all
+ * be gone. */
 static bool is_adrift(const struct node *n)
 {
     const struct raft_view view = view_of(n);
@@ -33,7 +36,7 @@ static bool is_adrift(const struct node *n)
            (n->now >= last + patience(n) || (!view.leader_contact && is_joining(n)));
 }
 
-/* A client of this node is adding it. */
+/* Returns true if a client of this node is adding the node `id`. */
 static bool is_asked_for(const struct node *n, raft_id id)
 {
     for (uint32_t i = 0; i < n->changes.count; i++) {
@@ -45,8 +48,8 @@ static bool is_asked_for(const struct node *n, raft_id id)
     return false;
 }
 
-/* Does this voter have no membership after `m`? The hello of a
- * silent voter may be out of date, even if its link is up. */
+/* Returns true if this voter is known to have no membership later than `m`. A silent voter does not
+ * count, because its hello may be out of date even if its link is up. */
 static bool is_still_at(const struct node *n, const struct raft_member *voter,
                         const struct raft_membership *m)
 {
@@ -59,8 +62,8 @@ static bool is_still_at(const struct node *n, const struct raft_member *voter,
            peer->hello.membership_index <= m->index;
 }
 
-/* A committed change is in the log of a voter of each majority. So if a majority has none, this
- * node has missed none. */
+/* Returns true if a majority of the voters has no later membership than our committed one. This
+ * node has then missed no change, because every majority has a voter with each committed change. */
 static bool has_missed_no_change(const struct node *n)
 {
     const struct raft_membership *m = raft_membership_committed(n->raft);
@@ -73,8 +76,10 @@ static bool has_missed_no_change(const struct node *n)
     return count > membership_voters(m) / 2;
 }
 
-/* Only a leader gives a data directory such a session. A removed host has to forge it. The removal
- * is no bound for the session, because it may be an entry that was never committed. */
+/* Returns true if the peer's hello says that it was added after our commit index, and we may have
+ * missed that change. Only a leader gives a data directory such a session, so a removed host has to
+ * forge it. The index of the removal is no bound for the session, because that entry may never have
+ * been committed. */
 static bool claims_addition(const struct node *n, raft_id id)
 {
     const struct peer_hello *hello = node_peer_hello(n, id);
@@ -83,20 +88,24 @@ static bool claims_addition(const struct node *n, raft_id id)
            hello->session > view_of(n).commit && !has_missed_no_change(n);
 }
 
-/* Without TLS, a host that forges a hello could as well use the id of a member. */
+/* Returns true if a removed node seems to be rejoining. With TLS, a client of this node has to be
+ * adding it. Without TLS its hello is enough, because a host that forges a hello could as well use
+ * a member's id. */
 static bool is_added_again(const struct node *n, raft_id id)
 {
     return n->config.has_no_tls ? claims_addition(n, id) : is_asked_for(n, id);
 }
 
-/* By id, because a certificate proves no more than that. */
+/* Returns true if the peer is trusted without another member vouching for it. Only its id is
+ * compared, because a certificate proves no more than that. */
 static bool counts_by_itself(const struct node *n, raft_id id)
 {
     return membership_find(raft_membership(n->raft), id) ||
            (is_adrift(n) && (!has_left(n, id) || is_added_again(n, id)));
 }
 
-/* The entry that added our leader may be a long snapshot away. */
+/* Returns true if this peer is the leader that we follow. It is trusted because the entry that
+ * added it may arrive only with a long snapshot. */
 static bool is_followed(const struct node *n, const struct node_peer *peer)
 {
     return view_of(n).leader == peer->hello.id && peer->heard != 0;
@@ -117,7 +126,8 @@ static bool is_vouched_for(const struct node *n, const struct peer_hello *hello)
     return false;
 }
 
-/* Until its hello is refused. */
+/* Returns true if our membership has a tombstone for the sender. It stays trusted until its hello
+ * is refused. */
 static bool is_being_removed(const struct node *n, const struct peer_hello *hello)
 {
     return membership_tombstone(raft_membership(n->raft), hello->id, &hello->store) != NULL;
@@ -133,8 +143,9 @@ bool trust_peer(const struct node *n, raft_id id)
                     is_vouched_for(n, &peer->hello));
 }
 
-/* An older copy of a data directory lacks the members that were added since, and must be found
- * before it takes part. A false memory only stops the process. */
+/* Also believes an unknown peer while this node has known no leader, or leads alone. An older copy
+ * of a data directory lacks the members that were added since, and must be detected before it takes
+ * part. A false memory only stops the process. */
 bool trust_memory(const struct node *n, raft_id id)
 {
     const struct raft_view view = view_of(n);

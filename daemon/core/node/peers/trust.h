@@ -1,4 +1,5 @@
-/* trust.h - whose word counts: not that of a peer which only its own hello makes a member. */
+/* trust.h - decides whose messages count. A peer is not trusted just because its own hello calls it
+ * a member. */
 #ifndef RAFTD_CORE_NODE_PEERS_TRUST_H
 #define RAFTD_CORE_NODE_PEERS_TRUST_H
 
@@ -6,9 +7,9 @@
 
 struct node;
 
-/* Do the messages of this peer count? */
+/* Returns true if this node acts on the messages of this peer. */
 bool trust_peer(const struct node *n, raft_id id);
-/* Does its memory of our promises count? */
+/* Returns true if this node believes what the peer remembers of our promises. */
 bool trust_memory(const struct node *n, raft_id id);
 /* Returns a removed node that this one ignores while it has no leader, or 0. Only with TLS. */
 raft_id trust_ignored_peer(const struct node *n);
