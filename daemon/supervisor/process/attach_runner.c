@@ -15,12 +15,13 @@
 struct attach_runner {
     char *command;
     sigset_t mask;
-    struct attach_runner_order order; /* the last one */
+    struct attach_runner_order order; /* the most recent command */
     bool is_dismissed;
     struct family family;
 };
 
-/* Waits for the first order unless `flags` say otherwise. Only the newest one counts. */
+/* Reads all pending commands from raftctl, and keeps the newest. Blocks for the first one unless
+ * `flags` has MSG_DONTWAIT. */
 static void read_orders(struct attach_runner *c, int flags)
 {
     ssize_t n;
@@ -31,7 +32,8 @@ static void read_orders(struct attach_runner *c, int flags)
     c->is_dismissed = n == 0 || (errno != EAGAIN && errno != EINTR);
 }
 
-/* Tells raftctl the process group, so that raftctl can kill the call if this process fails. */
+/* Sends the script's process group to raftctl, so that raftctl can kill the call if this process
+ * fails. */
 static void announce(void)
 {
     const struct attach_runner_report begun = {.group = getpid()};
@@ -39,7 +41,8 @@ static void announce(void)
     (void)send(SUBPROCESS_SOCKET, &begun, sizeof begun, MSG_NOSIGNAL);
 }
 
-/* A new order and the end of the claim cancel it. */
+/* Runs the script of --attach until it ends. A new command from raftctl, or the end of the claim,
+ * cancels the script. */
 static void run_script(struct attach_runner *c, struct runner *script)
 {
     const uint64_t number = c->order.number;
@@ -106,7 +109,7 @@ static void carry_out(struct attach_runner *c)
 
 void attach_runner_run(void *task)
 {
-    static struct attach_runner c; /* large */
+    static struct attach_runner c; /* too large for the stack */
     const struct attach_runner_task *t = task;
 
     c.command = mem_strdup(t->command);

@@ -1,5 +1,5 @@
-/* attach_runner.h - the subprocess `exec-attach`, which runs one call of the script of --attach for
- * each order.
+/* attach_runner.h - the subprocess `exec-attach`, which runs the script of --attach once for each
+ * command from raftctl.
  *
  * It has no schedule of its own, so it starts nothing while raftctl is frozen (A6). It kills all
  * processes of a call when the call ends. Threads: one. */
@@ -16,17 +16,17 @@ struct attach_runner_task { /* all borrowed */
 };
 
 struct attach_runner_order {
-    uint64_t number; /* a new one kills the call that runs; the same one only renews the claim */
+    uint64_t number; /* a new number kills the running call; the same one only renews the claim */
     enum attach_call call;
     uint64_t limit_ms;
-    mono_ms claim_until; /* the call is killed then, too */
+    mono_ms claim_until; /* the call is also killed at this time */
 };
 
 struct attach_runner_report {
-    pid_t group; /* not 0: the call has only begun, in this process group */
+    pid_t group; /* if not 0, the call has just begun in this process group */
     uint64_t number;
     enum attach_answer answer;
-    char why[2 * LINE_SIZE + 128]; /* the call has failed, as part of a sentence; "": it has not */
+    char why[2 * LINE_SIZE + 128]; /* why the call failed, as part of a sentence; or "" */
 };
 
 void attach_runner_run(void *task); /* for subprocess_start() */

@@ -21,32 +21,32 @@
 #include "supervisor/rules/retry.h"
 
 enum {
-    SLOW_MS = 2000, /* after this time without a first success, a note says so */
+    SLOW_MS = 2000, /* after this time without a first success, a message is printed */
     REMIND_MS = 600000,
     RETELL_MS_MIN = 1000,
     RETELL_MS_MAX = 300000,
 };
 
 struct outcome {
-    int status; /* as a shell gives it; -1: it did not end by itself */
+    int status; /* the exit status; -1 if the check did not exit by itself */
     char why[LINE_SIZE + 128];
     struct cause cause;
 };
 
 struct checker {
     struct checker_task task;
-    char *line; /* for the shell */
+    char *line; /* the command line for the shell */
     struct check_plan plan;
-    int children;            /* a signalfd for SIGCHLD */
-    bool has_message;        /* from raftctl, since the last check began: see enum checker_mode */
+    int children;     /* a signalfd for SIGCHLD */
+    bool has_message; /* raftctl has sent a pid since the last check began: see enum checker_mode */
     uint64_t move_began;     /* as in a report */
     bool told;               /* a line on stderr says that the check does not pass */
-    struct outcome reported; /* by a standby's checker, last */
-    struct retry retell;     /* when another reason may follow that one */
+    struct outcome reported; /* the last result that a standby's checker has reported */
+    struct retry retell;     /* when a different reason may be reported next */
     struct family family;
     struct runner shell;
-    struct leftovers named;             /* by the last lines on stderr */
-    uint64_t remind_at[LEFTOVER_FATES]; /* when to name the same one again */
+    struct leftovers named;             /* the processes that the last warnings have named */
+    uint64_t remind_at[LEFTOVER_FATES]; /* when to warn of the same process again */
 };
 
 /* ---- One check ---- */
@@ -76,7 +76,8 @@ static void tell_of_leftovers(struct checker *c, const struct leftovers *found)
     }
 }
 
-/* The leftovers are sorted before the finish, which kills all that are not spared. */
+/* Ends a check, and kills or spares the processes that it has left behind. They are classified
+ * before runner_finish(), which kills all that are not spared. */
 static void finish_check(struct checker *c)
 {
     struct runner *shell = &c->shell;
@@ -103,7 +104,8 @@ static void reap(struct checker *c)
     }
 }
 
-/* False: raftctl needs no more checks, or none for now. */
+/* Sleeps until `until`, an event of the running check, or a message from raftctl. Returns false if
+ * raftctl wants no more checks, at least for now. */
 static bool doze(struct checker *c, mono_ms until)
 {
     struct pollfd p[] = {{.fd = SUBPROCESS_SOCKET, .events = POLLIN},
@@ -133,7 +135,8 @@ static struct cause cause_of(const struct runner *shell)
     return cause;
 }
 
-/* Returns as doze(). */
+/* Runs the check once, and stores its result in `out`. Returns false if raftctl has cancelled the
+ * checks meanwhile. */
 static bool run_check(struct checker *c, struct outcome *out)
 {
     const mono_ms now = mono_now_ms();
@@ -157,7 +160,7 @@ static bool run_check(struct checker *c, struct outcome *out)
     return goes_on;
 }
 
-/* ---- What it says ---- */
+/* ---- Reports and messages ---- */
 
 static void report(const struct checker_report *r)
 {
@@ -243,7 +246,8 @@ static void report_result(const struct checker *c, const struct outcome *o, bool
     report(&r);
 }
 
-/* The holder may keep its lock, so the checks go on. They have no new start period. */
+/* Lets the checks continue after the holder has failed, because it may keep its lock. There is no
+ * new start period. */
 static void go_on_after_failure(struct checker *c)
 {
     c->plan.has_passed = false;
@@ -251,7 +255,8 @@ static void go_on_after_failure(struct checker *c)
     c->told = true;
 }
 
-/* A restart gets a new start period only if the check has passed since the last one. */
+/* Runs a holder's checks until they fail or raftctl cancels them. A restart of the program gets a
+ * new start period only if the check has passed since the previous start. */
 static void check_holder(struct checker *c)
 {
     struct outcome o;
@@ -277,7 +282,8 @@ static void check_holder(struct checker *c)
     }
 }
 
-/* Tells the script whether a planned move waits for it. Returns as doze(). */
+/* Runs a standby's check once, with RAFTD_PLANNED_MOVE set if a planned move waits for it. Returns
+ * false if raftctl has cancelled the checks. */
 static bool run_standby_check(struct checker *c, struct outcome *out)
 {
     static const char name[] = "RAFTD_PLANNED_MOVE";
@@ -289,8 +295,9 @@ static bool run_standby_check(struct checker *c, struct outcome *out)
     return run_check(c, out);
 }
 
-/* Does --ready now fail for another reason, which the views should show? Each one costs a write
- * and a line in the log, so the pause grows for a script that prints a new text each time. */
+/* Returns true if --ready now fails for a different reason, which should be reported. Each report
+ * costs a write and a line in the log, so reports back off for a script that prints a new text each
+ * time. */
 static bool has_new_reason(struct checker *c, const struct outcome *o)
 {
     const mono_ms now = mono_now_ms();
@@ -306,7 +313,8 @@ static bool has_new_reason(struct checker *c, const struct outcome *o)
     return true;
 }
 
-/* A check may fail only because the lock is moving. So it is soon repeated, as during a start. */
+/* Runs a standby's checks until raftctl cancels them, and reports changes. A failed check is soon
+ * repeated, as during a start, because it may fail only because the lock is moving. */
 static void check_standby(struct checker *c)
 {
     struct outcome o;
@@ -363,7 +371,9 @@ static bool await_program(struct checker *c)
     return setenv("RAFTD_COMMAND_PID", text, 1) == 0;
 }
 
-/* `pgrep -f NAME` would find the shell that has this line as an argument. */
+/* Returns the command line that the shell gets for the script. A script with pgrep or pkill is
+ * passed in an environment variable, because `pgrep -f NAME` would otherwise match the shell
+ * itself. */
 static const char *line_for_shell(const char *script)
 {
     const bool searches = strstr(script, "pgrep") || strstr(script, "pkill");
@@ -374,7 +384,7 @@ static const char *line_for_shell(const char *script)
 
 void checker_run(void *task)
 {
-    static struct checker c; /* large */
+    static struct checker c; /* too large for the stack */
     sigset_t child;
 
     c.task = *(const struct checker_task *)task;

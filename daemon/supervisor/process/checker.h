@@ -14,9 +14,10 @@
 #include "supervisor/rules/check_plan.h"
 
 enum checker_mode {
-    /* The checks begin when a pid_t arrives. Each further one says that the program restarts. After
-     * CHECKER_FAILED, and after a pid of 0, the checks rest until the next pid, and begin anew.
-     * With `keeps_daemons` they go on after CHECKER_FAILED, and report each result up to a success. */
+    /* The checks begin when the program's pid arrives. Each further pid says that the program
+     * restarts. After CHECKER_FAILED, and after a pid of 0, the checks pause until the next pid,
+     * and begin anew. With `keeps_daemons` they continue after CHECKER_FAILED, and report each
+     * result up to a success. */
     CHECKER_OF_HOLDER,
     /* These two report the first two results, and each change. A pid_t other than 0 asks for one
      * more check at once, for a planned move. Its result is always reported. */
@@ -27,13 +28,13 @@ enum checker_mode {
 struct checker_task { /* all borrowed */
     const struct ctl *ctl;
     const struct spawn *how;
-    const char *name; /* of raftctl's command */
+    const char *name; /* the name of raftctl's command */
     const char *script;
     enum checker_mode mode;
     struct check_rules rules;
-    uint64_t began; /* these two continue the plan of an earlier checker; 0: there was none */
+    uint64_t began; /* this and `has_passed` continue the plan of an earlier checker; or 0 */
     bool has_passed;
-    bool keeps_daemons;  /* the lock guards no process */
+    bool keeps_daemons;  /* daemons of a check may stay, because the lock guards no process */
     bool follows_leader; /* the script asks whether this member leads, so a "no" is no fault */
 };
 
@@ -41,11 +42,11 @@ enum checker_news { CHECKER_PASSED, CHECKER_AILS, CHECKER_FAILED };
 
 struct checker_report {
     enum checker_news news;
-    uint64_t began;      /* the check */
-    uint64_t move_began; /* the last check for a planned move; 0: there was none */
-    bool is_first;       /* result of a standby's checker */
-    char why[512];       /* it has not passed, as part of a sentence */
-    struct cause cause;  /* the same, for raftd */
+    uint64_t began;      /* when the check started */
+    uint64_t move_began; /* when the last check for a planned move started; or 0 */
+    bool is_first;       /* the first result of a standby's checker */
+    char why[512];       /* why the check has not passed, as part of a sentence */
+    struct cause cause;  /* the same reason, for raftd */
     uint32_t failing_ms; /* only with CHECKER_FAILED */
 };
 

@@ -52,7 +52,8 @@ static void add(struct family *f, pid_t pid)
     f->pids[f->count++] = pid;
 }
 
-/* Read a list of children: numbers, each with a blank behind it. */
+/* Adds the pids that it reads from `fd`, a "children" file of /proc, in which a blank follows each
+ * number. */
 static void add_listed(struct family *f, int fd)
 {
     char text[4096];
@@ -71,7 +72,8 @@ static void add_listed(struct family *f, int fd)
     }
 }
 
-/* No child leaves the list meanwhile, because only this process reaps them. */
+/* Fills `f->pids` with the direct children. No child leaves the list during the read, because only
+ * this process reaps them. */
 static void look(struct family *f)
 {
     f->count = 0;
@@ -89,7 +91,7 @@ void family_spare(struct family *f)
 
 /* ---- Descendants. `process` is a directory of /proc, which stays bound to its process ---- */
 
-/* Each thread has its own list. */
+/* Adds the children of `process` to the list. Each of its threads has its own "children" file. */
 static void add_children(struct family *f, int process)
 {
     struct dirent64 entries[16];
@@ -114,11 +116,12 @@ static void add_children(struct family *f, int process)
 
 struct process_facts {
     char name[16];
-    pid_t parent; /* 0: unknown */
+    pid_t parent; /* 0 if unknown */
     bool is_zombie;
 };
 
-/* Reads the file "stat". Its line is "PID (NAME) STATE PARENT ...", and NAME may contain anything. */
+/* Returns the name, parent and zombie state of a process from its file "stat". The line is "PID
+ * (NAME) STATE PARENT ...", and NAME may contain anything. */
 static struct process_facts facts_of(int process)
 {
     struct process_facts facts = {.name = "a process"};
@@ -139,7 +142,8 @@ static struct process_facts facts_of(int process)
     return facts;
 }
 
-/* -1: the process has ended, or its id belongs to a stranger now. */
+/* Opens the /proc directory of the i-th listed descendant. Returns -1 if the process has ended, or
+ * if an unrelated process has its id now. */
 static int open_descendant(const struct family *f, uint32_t i)
 {
     char path[32];
@@ -154,8 +158,9 @@ static int open_descendant(const struct family *f, uint32_t i)
     return process;
 }
 
-/* Parents come first, so that they start no more processes. Their children are listed before the
- * signal, which may end the parent. Own children get it even if /proc hides them. */
+/* Signals the descendants that are in `group`, or outside it if `inside` is false. Parents come
+ * first, so that they start no more processes. Their children are listed before the signal, which
+ * may end the parent. Direct children get the signal even if /proc hides them. */
 static void signal_each(struct family *f, int number, pid_t group, bool inside)
 {
     look(f);
@@ -199,8 +204,9 @@ static void add_name(struct family_names *names, const char *name)
     }
 }
 
-/* A child counts until it is reaped, because its own children may have been inherited after the
- * list was read. Other zombies do not count, because their parents may never reap them. */
+/* Returns the names of the descendants in `session`, without `except`. A direct child counts until
+ * it is reaped, because its own children may have been inherited after the list was read. Other
+ * zombies do not count, because their parents may never reap them. */
 struct family_names family_names(struct family *f, pid_t session, pid_t except)
 {
     struct family_names names = {""};
@@ -227,7 +233,8 @@ struct family_names family_names(struct family *f, pid_t session, pid_t except)
 
 #define UNIFIED "\n0::"
 
-/* Reads the path that follows `prefix` in its line, such as "0::PATH". */
+/* Reads a "cgroup" file of /proc, and copies the path that follows `prefix`, as in "0::PATH".
+ * Returns false if there is none, or if it does not fit. */
 static bool read_cgroup(int directory, const char *file, const char *prefix, char *path,
                         size_t size)
 {
@@ -250,8 +257,8 @@ bool family_cgroup(char *path, size_t size)
            strcmp(path, "/") != 0;
 }
 
-/* Does this file of the group, or of one above it, begin with a number? Without a quota it has
- * "max" or "-1". Shortens `group`. */
+/* Returns true if the quota file of this control group, or of one above it, begins with a number.
+ * Without a quota it has "max" or "-1". Truncates `group`. */
 static bool has_quota(const char *mount, char *group, const char *file)
 {
     char path[2 * PATH_MAX], first = 0;
@@ -292,7 +299,8 @@ static bool is_below(const char *path, const char *cgroup)
     return strncmp(path, cgroup, size) == 0 && (path[size] == 0 || path[size] == '/');
 }
 
-/* /proc may hide a process of another user, which then still exists for kill(). */
+/* Returns true if this process and all its descendants are in `cgroup` or below it. A process that
+ * /proc hides, such as another user's, is found with kill(), and counts as outside. */
 bool family_is_within(struct family *f, const char *cgroup)
 {
     char path[PATH_MAX];

@@ -70,7 +70,7 @@ int guard_next(const struct guard *g, struct guard_report *out)
 {
     ssize_t n;
 
-    /* If the guardian ended without reading an order, ECONNRESET comes once, before its reports. */
+    /* If the guardian ended with an unread command, ECONNRESET comes once, before its reports. */
     do {
         n = recv(g->fd, out, sizeof *out, MSG_DONTWAIT);
     } while (n < 0 && (errno == EINTR || errno == ECONNRESET));
@@ -83,7 +83,7 @@ int guard_next(const struct guard *g, struct guard_report *out)
 void guard_end(struct guard *g)
 {
     if (g->pid) {
-        (void)kill(g->pid, SIGKILL); /* first, or it would take the closed socket for a death */
+        (void)kill(g->pid, SIGKILL); /* before close(), which it would take for raftctl's death */
         while (waitpid(g->pid, NULL, 0) < 0 && errno == EINTR) {
         }
         (void)close(g->fd);
@@ -94,24 +94,24 @@ void guard_end(struct guard *g)
 /* ---- The guardian ---- */
 
 struct guardian {
-    int orders;   /* the socket */
+    int orders;   /* the socket to raftctl */
     int timer;    /* a timerfd */
     int children; /* a signalfd for SIGCHLD */
-    int fuse[2];  /* see lay_fuse(); zeros: there is none */
-    pid_t leader; /* the program, and its group if it has one */
+    int fuse[2];  /* see lay_fuse(); zeros if there is none */
+    pid_t leader; /* the program's pid, and its process group if it has one */
     pid_t raftctls_group;
     int raftctls_nice;
     uint64_t grace_ms;
     struct guard_times times;
-    uint64_t stopped_at; /* SIGTERM was sent; 0: not yet */
+    uint64_t stopped_at; /* when SIGTERM was sent; 0 if not yet */
     bool alone;          /* raftctl has ended */
     bool killing;        /* SIGKILL was sent */
     bool ended;          /* the program itself has ended, and is not reaped */
     int status;          /* its exit status, if it has ended */
-    int signal;          /* that has ended it; 0: none */
+    int signal;          /* the signal that has ended it; 0 if none */
     uint64_t ended_at;
     bool is_job;                 /* as in struct spawn */
-    bool was_told_to_end;        /* a SIGTERM was passed on */
+    bool was_told_to_end;        /* a SIGTERM was forwarded */
     bool is_finished;            /* GUARD_ENDED was reported */
     struct family_names awaited; /* as in the last GUARD_WAITING */
     bool has_watchdog;
@@ -150,9 +150,9 @@ static void set_watchdog(const struct guardian *g)
     }
 }
 
-/* SIGKILL also ends a guardian that waits for a page, and its end kills the program (lay_fuse()).
- * This is only the second choice, because a dead guardian cannot kill the processes outside the
- * group. */
+/* Starts a timer that kills the guardian at die_at. SIGKILL also ends a guardian that waits for a
+ * page, and its end kills the program (lay_fuse()). This is only a fallback, because a dead
+ * guardian cannot kill the processes outside the program's group. */
 static void start_watchdog(struct guardian *g)
 {
     struct sigevent death = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
@@ -169,8 +169,8 @@ static void end_watchdog(struct guardian *g)
     }
 }
 
-/* Processes outside its own group get the signal one by one. SIGCONT, because a stopped process
- * does not handle SIGTERM. */
+/* Sends SIGTERM to all processes of the program, one by one to those outside its group. SIGCONT
+ * follows, because a stopped process does not handle SIGTERM. */
 static void terminate(struct guardian *g, uint64_t now)
 {
     static const int signals[] = {SIGTERM, SIGCONT};
@@ -212,8 +212,10 @@ static void signal_group(struct guardian *g, pid_t group, int number)
     }
 }
 
-/* A signal to raftctl's group does not reach the guardian. If the guardian has it, too, it was sent
- * to a list of processes, as by kill $(pidof raftctl), and the program lacks it. */
+/* Forwards a signal to the program, unless the program has already got it as a member of raftctl's
+ * process group. A signal to that group does not reach the guardian. So if the guardian has it,
+ * too, it was sent to a list of processes, as by kill $(pidof raftctl), and the program lacks
+ * it. */
 static void pass_on(struct guardian *g, const struct order *o)
 {
     const struct relay_rule *rule = relay_rule(o->number);
@@ -230,8 +232,8 @@ static void pass_on(struct guardian *g, const struct order *o)
 }
 
 /* Ends the wait for a job's descendants if the signal asks for an end. A shell starts background
- * processes with SIGINT ignored, so passing the signal on would not do. The job is incomplete then,
- * and its status says so. Returns true if the wait has ended. */
+ * processes with SIGINT ignored, so forwarding the signal would not be enough. The job is
+ * incomplete then, and its status says so. Returns true if the wait has ended. */
 static bool interrupt_wait(struct guardian *g, int number)
 {
     if (!g->ended || g->is_finished || !relay_is_ending(number)) {
@@ -282,7 +284,8 @@ static void take_orders(struct guardian *g, uint64_t now)
     }
 }
 
-/* Look without reaping it, see guard.h. */
+/* Records the program's exit status if it has ended. The program is not reaped, so that the id of
+ * its process group stays valid (guard.h). */
 static void look_at_command(struct guardian *g, uint64_t now)
 {
     siginfo_t i = {0};
@@ -332,7 +335,8 @@ static void finish(struct guardian *g, uint64_t now)
     terminate(g, g->stopped_at ? g->stopped_at : now);
 }
 
-/* False: no process of the program is left. */
+/* Checks whether the program has ended, and sends the signals that are due. Returns false when no
+ * process of the program is left. */
 static bool act(struct guardian *g, uint64_t now)
 {
     look_at_command(g, now);
@@ -348,8 +352,8 @@ static bool act(struct guardian *g, uint64_t now)
     return family_reap(&g->family, g->leader) > 0 || !g->is_finished;
 }
 
-/* A timer is used because the timeout of poll() does not count the time in which the machine was
- * suspended. */
+/* Sleeps until `at`, the end of a child, or a command from raftctl. It uses a timerfd, because the
+ * timeout of poll() does not count the time in which the machine was suspended. */
 static void sleep_until(struct guardian *g, uint64_t at)
 {
     const struct itimerspec t = once_at(at);
@@ -378,8 +382,8 @@ static uint64_t next_due(const struct guardian *g)
     return !g->stopped_at && g->times.term_at < due ? g->times.term_at : due;
 }
 
-/* The guardian gets SIGCONT when raftctl dies, because it may have been stopped together with it
- * and now has work to do. */
+/* Sets up the guardian's signals and descriptors, or exits. The guardian gets SIGCONT when raftctl
+ * dies, because it may have been stopped together with raftctl, and now has work to do. */
 static void settle_down(struct guardian *g, pid_t parent)
 {
     sigset_t all;
@@ -399,8 +403,8 @@ static void settle_down(struct guardian *g, pid_t parent)
     }
 }
 
-/* Close the descriptors of raftctl and of the program, so that the readers of its pipes see the end
- * of its output. */
+/* Closes the descriptors that the guardian has inherited, so that the readers of the program's
+ * pipes see the end of its output. */
 static void close_others(const struct guardian *g)
 {
     const int own[] = {g->orders, g->timer, g->children, g->family.fd, g->fuse[0], g->fuse[1]};
@@ -427,8 +431,9 @@ static void close_others(const struct guardian *g)
     spawn_close_from(fd);
 }
 
-/* The kernel kills the program's group when the guardian ends, even if no other process is left. It
- * closes one of these sockets first, and then sends the signal of the other one (fcntl(2)). */
+/* Makes the kernel kill the program's process group when the guardian ends, even if no other
+ * process is left. The kernel closes one socket of this pair first, and then sends the other
+ * socket's signal (fcntl(2)). */
 static void lay_fuse(struct guardian *g, pid_t group)
 {
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, g->fuse) != 0) {
@@ -441,17 +446,17 @@ static void lay_fuse(struct guardian *g, pid_t group)
     }
 }
 
-/* A unit can raise the priority of raftctl alone, with SCHED_RESET_ON_FORK. The guardian needs it,
- * too, and takes it after the fork of the program. */
+/* Gives this process the guardian's name and raftctl's priority, after the fork of the program. The
+ * priority is not inherited if a unit raises it for raftctl alone, with SCHED_RESET_ON_FORK. */
 static void become_guardian(const struct guardian *g, const struct spawn *command)
 {
     spawn_rename(command, GUARDIAN_NAME);
     (void)setpriority(PRIO_PROCESS, 0, g->raftctls_nice);
 }
 
-/* The program runs only after the guardian has left raftctl's group. On a terminal the guardian
- * also leaves the session: else the kernel would take it for a shell that can continue the group,
- * and ^Z would stop a program that no shell controls. */
+/* Forks and executes the program, which runs only after the guardian has left raftctl's process
+ * group. On a terminal the guardian also leaves the session. Otherwise the kernel would take it for
+ * a shell that can continue the group, and ^Z would stop a program that no shell controls. */
 static void start_command(struct guardian *g, const struct spawn *command)
 {
     pid_t self = getpid();
@@ -508,7 +513,7 @@ static void guard_others(struct guardian *g, const struct spawn *command)
     }
 }
 
-/* Orders no longer matter. */
+/* Blocks until raftctl has ended, and discards its commands. */
 static void outlive_raftctl(const struct guardian *g)
 {
     struct order o;

@@ -1,14 +1,14 @@
 /* guard.h - the guardian: a small process between raftctl and the program that `exec` runs. It
  * ensures that no process of the program runs after the deadline, whatever happens to raftctl.
- *
- *      raftctl ──(orders, reports)── guardian ── the program
+ * raftctl sends it commands over a socket, and reads its reports.
  *
  * The program leads a process group of its own, except on a terminal (spawn.h). The guardian shares
  * its group with neither, so a signal to a group does not stop or kill it.
  *
- * The guardian sends SIGTERM and then SIGKILL at the times in raftctl's last order. If raftctl has
- * ended, it sends SIGKILL at once. It is the subreaper of all processes that the program starts, so
- * it also finds those that left the group, and reports GUARD_GONE only when none is left.
+ * The guardian sends SIGTERM and then SIGKILL at the times in raftctl's last command. If raftctl
+ * has ended, it sends SIGKILL at once. It is the subreaper of all processes that the program
+ * starts, so it also finds those that left the group, and reports GUARD_GONE only when none is
+ * left.
  *
  * When the program has ended, the guardian stops the processes that are left. But if a job
  * (spawn.h) has exited by itself with 0, the descendants in its session may still be doing its
@@ -41,10 +41,10 @@
 #include "supervisor/process/family.h"
 #include "supervisor/process/spawn.h"
 
-struct guard_times { /* valid until others are sent */
+struct guard_times { /* valid until new times are sent */
     uint64_t term_at;
     uint64_t kill_at;
-    uint64_t die_at; /* after kill_at, and before the claim ends; 0: never */
+    uint64_t die_at; /* after kill_at, and before the claim ends; 0 for never */
 };
 
 enum guard_news {
@@ -67,27 +67,28 @@ struct guard_report {
 };
 
 struct guard {
-    pid_t pid; /* of the guardian, a child of raftctl; 0: none */
-    int fd;    /* readable: guard_next() has a report */
+    pid_t pid; /* the guardian, a child of raftctl; 0 if there is none */
+    int fd;    /* readable when guard_next() has a report */
 };
 
-/* Start the guardian, which starts the program. 0, or -errno. */
+/* Starts the guardian process, which starts the program. Returns 0, or -errno. */
 int guard_start(const struct spawn *command, const struct guard_times *times, uint64_t grace_ms,
                 struct guard *out);
 
-/* Kill and reap the guardian. Only if no process of the program is left. */
+/* Kills and reaps the guardian. Call it only when no process of the program is left. */
 void guard_end(struct guard *g);
 
-/* Orders. They never fail: a guardian that cannot take one has ended, or hangs and is killed later
- * (job.h). */
+/* These functions send commands to the guardian. They never fail: a guardian that cannot receive
+ * one has ended, or hangs and is killed later (job.h). */
 void guard_renew(const struct guard *g, const struct guard_times *times);
 void guard_set_grace(const struct guard *g, uint64_t grace_ms); /* also during a stop */
 void guard_stop(const struct guard *g); /* SIGTERM now, SIGKILL after the grace or at kill_at */
-/* Pass on a signal of relay_next() to the program's processes in its group. `to_group`: it seems to
- * have been sent to raftctl's whole group. */
+/* Has the guardian forward a signal from relay_next() to the program's process group. `to_group`
+ * says that the signal seems to have been sent to raftctl's whole group. */
 void guard_signal(const struct guard *g, int number, bool to_group);
 
-/* 1: a report; 0: none at the moment; -EPIPE: the guardian has ended, and no report is left. */
+/* Receives the guardian's next report without blocking. Returns 1 for a report, 0 if there is none
+ * now, or -EPIPE if the guardian has ended and no report is left. */
 int guard_next(const struct guard *g, struct guard_report *out);
 
 #endif

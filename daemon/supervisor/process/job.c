@@ -10,8 +10,8 @@
 
 enum { SWEEP_MS = 5 };
 
-/* Half of the margin before the end of the claim. If the guardian has not used SIGKILL by then,
- * raftctl does. */
+/* Returns the time at which raftctl steps in if the guardian has not sent SIGKILL: half of the
+ * safety margin after `kill_at`. */
 static uint64_t backstop(const struct deadline *d, uint64_t kill_at)
 {
     return kill_at + deadline_margin_ms(d) / 2;
@@ -112,9 +112,9 @@ static void take_report(struct job *j, const struct guard_report *r, uint64_t no
     }
 }
 
-/* The guardian ended too early, and raftctl has inherited all processes. The group is killed only
- * once: afterwards it can get no new process, and its id may be reused when the program is
- * reaped. */
+/* Kills all processes of the program, which raftctl has inherited because the guardian ended too
+ * early. The process group is killed only once: afterwards it can get no new process, and its id
+ * may be reused when the program is reaped. */
 static void kill_all(struct job *j)
 {
     if (!j->forsaken && j->group && !j->is_idle) {
@@ -142,7 +142,8 @@ void job_turn(struct job *j, uint64_t now)
     }
 }
 
-/* kill_all() has reaped a guardian that failed, so its id may belong to another process. */
+/* Ends the guardian, and reaps the program. A guardian that failed is not killed, because
+ * kill_all() has reaped it, so its id may belong to another process. */
 void job_end(struct job *j)
 {
     if (j->forsaken) {

@@ -12,13 +12,12 @@
 struct job {
     struct guard guard;
     struct family family; /* the processes that raftctl inherits when the guardian dies */
-    pid_t group;          /* the program, and its group if it has one; 0: not known yet */
-    uint64_t kill_by;     /* a working guardian has sent SIGKILL by then */
-    uint64_t stop_by;     /* the same after job_stop(), whatever is renewed; 0: not stopped */
-    bool is_ending;       /* the program was told to end, or has ended */
-    bool has_ended;       /* the program itself, and the descendants that a job is awaited for */
-    uint64_t
-        waits_since; /* a job has exited, and the guardian waits for `awaited`; 0: it does not */
+    pid_t group;      /* the program's pid, and its process group if it has one; 0 until known */
+    uint64_t kill_by; /* a working guardian has sent SIGKILL by then */
+    uint64_t stop_by; /* the limit of `kill_by` after job_stop(); 0 if not stopped */
+    bool is_ending;   /* the program was asked to end, or has ended */
+    bool has_ended;   /* the program has ended, and so have the awaited descendants of a job */
+    uint64_t waits_since; /* since when the guardian waits for `awaited` after a job's exit; or 0 */
     struct family_names awaited;
     struct family_names leftovers; /* stopped after the program had exited by itself with 0 */
     bool killing;                  /* SIGKILL was sent */
@@ -27,30 +26,30 @@ struct job {
 
     bool gone; /* no process of the program is left. The fields below say how it ended */
     int status;
-    int signal;  /* that ended the program; 0: none */
-    int failure; /* errno: the program could not be started; 0: none */
-    int not_run; /* errno: the program could not be executed; 0: none */
+    int signal;  /* the signal that ended the program; 0 if none */
+    int failure; /* the errno if the program could not be started; or 0 */
+    int not_run; /* the errno if the program could not be executed; or 0 */
     bool late;   /* the program was not executed, because its time was over */
     bool silent; /* the guardian got no renewal in time, or did not act in time */
 };
 
-/* Start the guardian and the program. 0, or -errno: nothing was started. */
+/* Starts the guardian and the program. Returns 0, or -errno if nothing was started. */
 int job_start(struct job *j, const struct spawn *command, const struct deadline *d);
 
-/* Give the guardian the new deadline. */
+/* Sends the new deadline to the guardian. */
 void job_renew(struct job *j, const struct deadline *d);
-/* End the program. It gets its whole grace if job_renew() extends the deadline that far. A second
- * call may shorten the grace. */
+/* Begins to stop the program with SIGTERM. The program gets its whole grace period if job_renew()
+ * extends the deadline that far. A second call may shorten the grace period. */
 void job_stop(struct job *j, const struct deadline *d, uint64_t grace_ms, uint64_t now);
-/* As guard_signal(). */
+/* Forwards a signal to the program through the guardian. See guard_signal() for `to_group`. */
 void job_signal(struct job *j, int number, bool to_group);
 
-/* Take the guardian's reports, or do its work if it has died. */
+/* Reads the guardian's reports, or kills the program if the guardian has died. */
 void job_turn(struct job *j, uint64_t now);
-/* After `gone`, and after the release: until now the guardian would release in raftctl's place. Ends
- * the guardian, and reaps the program. */
+/* Ends the guardian, and reaps the program. Call it when `gone` is set and the claim is released,
+ * because until then the guardian would release the claim if raftctl died. */
 void job_end(struct job *j);
-int job_fd(const struct job *j); /* -1: none */
+int job_fd(const struct job *j); /* the descriptor to poll; -1 if none */
 uint64_t job_due(const struct job *j, uint64_t now);
 
 #endif

@@ -23,7 +23,8 @@ struct process {
     bool is_fork;
 };
 
-/* The line is "PID (NAME) STATE ...", and NAME may contain anything. */
+/* Returns a process's name, and whether it has forked without an exec, from /proc/PID/stat. The
+ * line is "PID (NAME) STATE ...", and NAME may contain anything. */
 static struct process process_of(pid_t pid)
 {
     struct process p = {.name = {"a process"}};
@@ -52,7 +53,8 @@ static void spare(struct family *f, pid_t pid)
     }
 }
 
-/* `earlier` processes were spared before this check. */
+/* Decides whether a leftover process is kept, or killed as a subshell or as one of too many with
+ * its name. `earlier` is the number of processes that were spared before this check. */
 static enum leftover_fate fate_of(const struct family *f, uint32_t earlier, const struct process *p,
                                   bool is_in_group)
 {

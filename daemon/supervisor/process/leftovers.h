@@ -9,7 +9,7 @@
 
 enum leftover_fate {
     LEFTOVER_KEPT,
-    LEFTOVER_GUARDED,  /* the lock has a program or a unit, and this might be a copy of it */
+    LEFTOVER_GUARDED,  /* killed, because it might be an instance of the lock's program or unit */
     LEFTOVER_SUBSHELL, /* a part of the script, such as its own timer */
     LEFTOVER_SURPLUS,  /* earlier checks have left too many with its name */
     LEFTOVER_FATES,
@@ -19,18 +19,21 @@ struct leftover_name {
     char text[16];
 };
 
-struct leftovers { /* one process of each fate; "": there is none */
+struct leftovers { /* the name of one process of each class; "" if there is none */
     struct leftover_name names[LEFTOVER_FATES];
 };
 
-/* Spare those that may stay. The caller kills the others. `shell` leads the check's process group,
- * and is not reaped yet. If it has not ended, only the daemons that have left it count. */
+/* Classifies the processes that a check has left behind, and spares those that may stay. The caller
+ * kills the others. `shell` leads the check's process group, and is not reaped yet. If it has not
+ * ended, only the daemons that have left its group count. */
 struct leftovers leftovers_sort(struct family *f, pid_t shell, bool has_ended, bool may_stay);
 
-/* Discard what they write to this pipe, also after the caller's end. SIGPIPE would end them. */
+/* Starts a process that discards what a check's daemons write to the pipe `output`, even after the
+ * caller has ended. Otherwise SIGPIPE would end them. */
 void leftovers_drain(struct family *f, const struct spawn *how, int output);
 
-/* Reap all children that have ended, except `shell`. For `ps -C`, a zombie still runs. */
+/* Reaps all children that have ended, except `shell`, because `ps -C` would show a zombie as
+ * running. */
 void leftovers_reap(struct family *f, pid_t shell);
 
 #endif

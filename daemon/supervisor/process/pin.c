@@ -88,8 +88,9 @@ static int add_object(struct dl_phdr_info *object, size_t size, void *ranges)
     return 0;
 }
 
-/* The lowest page of the stack stays unlocked. Otherwise the stack could grow only within
- * RLIMIT_MEMLOCK. The bytes of AT_RANDOM are above all frames. */
+/* Adds the stack to the ranges to lock, up to the bytes of AT_RANDOM, which are above all frames.
+ * The lowest page stays unlocked, because otherwise the stack could grow only within
+ * RLIMIT_MEMLOCK. */
 static void add_stack(struct ranges *r)
 {
     const uintptr_t start = (uintptr_t)__builtin_frame_address(0) - PIN_STACK_BYTES;
@@ -100,7 +101,8 @@ static void add_stack(struct ranges *r)
 
 /* ---- Locking ---- */
 
-/* mlock() would copy each writable page that is shared with the parent. A read does not. */
+/* Locks a range of memory, and returns false on failure. It uses MLOCK_ONFAULT and reads each page,
+ * because mlock() would copy each writable page that is shared with the parent. */
 static bool lock_range(const struct range *range)
 {
     if (mlock2(page_of(range->start), range->end - range->start, MLOCK_ONFAULT) != 0) {
@@ -112,9 +114,9 @@ static bool lock_range(const struct range *range)
     return true;
 }
 
-/* libc's variables are next to errno, and its record of the thread is next to the thread pointer.
- * Their sizes are private, but below a page. A neighbouring page may not be mapped, so its error
- * does not count. */
+/* Locks the page of `address` and its two neighbors, and returns true if the former is locked. A
+ * neighbor may not be mapped. This covers libc's variables next to errno, and its record of the
+ * thread next to the thread pointer, whose sizes are private, but below a page. */
 static bool lock_around(uintptr_t address)
 {
     (void)mlock(page_of(address - page_size()), 1);
@@ -134,7 +136,7 @@ static bool lock_all(const struct ranges *r)
 
 bool pin_memory(void)
 {
-    /* a fork keeps them, because the search reads pages that are not locked */
+    /* kept across a fork, because the search reads pages that are not locked */
     static struct ranges ranges;
     struct rlimit limit = {0};
 

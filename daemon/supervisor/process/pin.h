@@ -13,8 +13,9 @@
 
 enum { PIN_STACK_BYTES = 128 * 1024 };
 
-/* A fork does not inherit the locks and has to call it again, which then needs no disk. False: not
- * all is locked, usually because the hard RLIMIT_MEMLOCK is too low. */
+/* Locks this process's essential memory. Returns false if not all of it is locked, usually because
+ * the hard RLIMIT_MEMLOCK is too low. A forked child does not inherit the locks and has to call
+ * this again, which then needs no disk. */
 bool pin_memory(void);
 
 #endif

@@ -19,7 +19,7 @@ static const struct relay_rule rules[] = {
 enum {
     RULES_COUNT = sizeof rules / sizeof rules[0],
     RULES_ENDING = 4,
-    RULES_OF_FRONT = RULES_COUNT - 2, /* it stops and continues as any process */
+    RULES_OF_FRONT = RULES_COUNT - 2, /* the front stops and continues like any process */
 };
 
 static const struct sigaction usual = {.sa_handler = SIG_DFL};
@@ -66,7 +66,8 @@ bool relay_is_ending(int number)
     return sigismember(&ending, number) == 1;
 }
 
-/* A reload sends one of these to the standbys, too. But on a terminal, HUP means that it is closed. */
+/* Adds the signals that usually ask for a reload, which standbys get, too. HUP is left out on a
+ * terminal, where it means that the terminal is closed. */
 static void add_reloads(sigset_t *set)
 {
     const int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -116,7 +117,8 @@ void relay_widen(struct relay *r)
     (void)pthread_sigmask(SIG_BLOCK, &all, NULL);
 }
 
-/* The pipe carries the records of a signalfd, so relay_next() reads both alike. */
+/* Runs the front process: forwards signals to the keeper, and ends as the keeper does. The pipe
+ * carries records in the format of a signalfd, so that relay_next() can read either. */
 [[noreturn]] static void be_front(const struct relay *r, pid_t keeper, int pipe)
 {
     sigset_t awaited = those_of(RULES_OF_FRONT), blocked;

@@ -19,38 +19,41 @@
 #include <sys/types.h>
 
 struct relay {
-    int fd;        /* readable: relay_next() has a signal */
+    int fd;        /* readable when relay_next() has a signal */
     sigset_t mask; /* the signal mask before relay_open() */
     sigset_t seen; /* relay_next() has returned these */
     sigset_t idle; /* these are dropped until relay_widen() */
 };
 
-/* The signals that end raftctl: HUP, INT, QUIT and TERM, unless they are ignored. */
+/* Returns the set of signals that end raftctl: HUP, INT, QUIT and TERM, unless they are ignored. */
 sigset_t relay_ending(void);
 bool relay_is_ending(int number);
-/* Catch them. A service that waits is only ended by those that mean "stop". 0, or -errno. */
+/* Begins to catch the signals that end raftctl. For a waiting service, signals that only ask for a
+ * reload are dropped. Returns 0, or -errno. */
 int relay_open(struct relay *r, bool is_service);
-/* Catch the others, too, because now a program runs that they can be passed on to. */
+/* Begins to catch all signals that are forwarded, because a program is about to run. */
 void relay_widen(struct relay *r);
 
-/* After relay_widen(). Returns in the keeper, with 0, and the front ends as the keeper does. The
- * front closes `keepers_fd`. -errno: there is no keeper. */
+/* Forks raftctl into a front process for the shell's job control, and a keeper that does the work.
+ * Call it after relay_widen(). Returns 0 in the keeper, or -errno if the fork fails. The front
+ * closes `keepers_fd`, and ends as the keeper does. */
 int relay_split(struct relay *r, int keepers_fd);
 
-/* fork(), while signals are blocked. The child also gets those that are pending now, so it misses none
- * that was sent to the process group. It waits until the parent has closed *gate. Returns -errno if
- * it fails. */
+/* Like fork(), for a caller whose signals are blocked, but returns -errno on failure. The child
+ * also gets the signals that are pending now, so it misses none that was sent to the process group.
+ * The child waits until the parent has closed *gate. */
 pid_t relay_fork(int *gate);
 
-/* The next signal; 0: none. */
+/* Returns the next signal that was caught, or 0 if there is none. */
 int relay_next(struct relay *r);
-/* Reads all signals. Returns one that ends raftctl, even if it has come earlier; 0: none has. */
+/* Reads all caught signals. Returns a signal that ends raftctl, even if it was read earlier, or 0
+ * if none has come. */
 int relay_next_ending(struct relay *r);
-/* Remove this blocked signal. False: it is not pending. In the keeper, true means that the signal of
- * relay_next() was sent to both processes. */
+/* Consumes this blocked signal, and returns false if it is not pending. In the keeper, true means
+ * that the signal from relay_next() was sent to both the front and the keeper. */
 bool relay_take(int number);
 
-/* Has raftctl got this signal? It may still be pending. */
+/* Returns true if raftctl has received this signal, even if it is still pending. */
 bool relay_has_got(const struct relay *r, int number);
 
 /* When raftctl gets the signal `number`, the program gets `first` and, unless it is 0, `then`. */
@@ -59,10 +62,10 @@ struct relay_rule {
 };
 const struct relay_rule *relay_rule(int number); /* never NULL for what relay_next() returned */
 
-/* End raftctl in the same way as the signal would have. */
+/* Ends raftctl in the same way as the signal would have. */
 [[noreturn]] void relay_end_by(int number);
-/* Do so if the program's exit status says that ^C or ^\ ended it, and raftctl got that signal, too. A
- * shell ends its script only if its child was killed by the signal. */
+/* Ends raftctl by SIGINT or SIGQUIT if the exit status says that this signal ended the program, and
+ * raftctl got it, too. A shell aborts its script only if its child was killed by the signal. */
 void relay_end_if_interrupted(const struct relay *r, int status);
 
 #endif

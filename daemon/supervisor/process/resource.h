@@ -13,41 +13,45 @@
 #include "supervisor/process/relay.h"
 #include "supervisor/rules/supervisor.h"
 
-struct resource_context { /* what the resources and the link share */
+struct resource_context { /* what the resources and the connection to raftd share */
     const struct supervisor *supervisor;
     const struct ctl *ctl;
     const struct invocation *inv;
-    const char *around; /* RAFTD_HELD as raftctl got it: "CLUSTER:FENCE," for each lock around it */
-    struct spawn how;   /* without a program */
+    const char *around; /* the inherited RAFTD_HELD: "CLUSTER:FENCE," for each enclosing lock */
+    struct spawn how;   /* the settings for child processes, without a program */
     struct relay relay;
     struct guard stand_in; /* the guardian until the program starts */
     struct job job;
-    struct client *client;             /* of the link; NULL: it is closed */
-    char cgroup[ADMIN_CGROUP_MAX + 1]; /* of raftctl when it got the claim; "": it has none */
-    struct supervisor_event fitness;   /* `judge` may add what a standby's check says */
-    const char *units, *companions;    /* all that are guarded, and those not named; NULL: none */
-    uint64_t restarts;                 /* grows while a unit restarts */
+    struct client *client; /* the connection to raftd; NULL if it is closed */
+    /* raftctl's control group when it got the claim; "" if none */
+    char cgroup[ADMIN_CGROUP_MAX + 1];
+    struct supervisor_event fitness; /* a resource may add the result of a standby's check */
+    /* all guarded units, and those that the file does not name; or NULL */
+    const char *units, *companions;
+    uint64_t restarts;   /* grows while a unit restarts */
     mono_ms renotify_at; /* --notify has to run again then, because an address was repaired */
-    bool units_resume;   /* they are not all started yet, after a pause */
+    bool units_resume;   /* the units are not all started yet after a pause */
 };
 
 struct resource;
 
-struct resource_kind { /* `judge`, `turn`, `renew`, `pause` and `reload` may be NULL */
-    /* While raftctl waits: several times a second, and when a descriptor is readable. Could this
-     * host have the resource? raftctl enters the line only if the host is fit. */
+struct resource_kind { /* all functions but `start` and `stop` may be NULL */
+    /* Returns whether this host could hold the resource. raftctl joins the queue only if the host
+     * is fit. Called while raftctl waits: several times a second, and when a descriptor is
+     * readable. */
     struct fitness (*judge)(struct resource *r, struct resource_context *c);
     void (*start)(struct resource *r, struct resource_context *c);
-    /* Until it is down: when a descriptor is readable, at `due`, and after each change of the
-     * claim. */
+    /* Advances the resource until it is down. Called when a descriptor is readable, at `due`, and
+     * after each change of the claim. */
     void (*turn)(struct resource *r, struct resource_context *c);
     void (*renew)(struct resource *r,
                   struct resource_context *c); /* gives its enforcer the deadline */
     void (*pause)(struct resource *r, struct resource_context *c); /* see EFFECT_PAUSE */
-    /* If it lingers, a guardian calls this, too. Its copy of the memory may be from before
-     * `start`. */
+    /* Begins to stop the resource. If the resource lingers, a guardian calls this, too, and its
+     * copy of the memory may be from before `start`. */
     void (*stop)(struct resource *r, struct resource_context *c);
-    /* In any state: c->inv has new values. Its earlier texts are valid until this returns. */
+    /* Applies new values of c->inv, in any state. The earlier strings are valid until this
+     * returns. */
     void (*reload)(struct resource *r, struct resource_context *c);
 };
 
@@ -55,17 +59,18 @@ struct resource {
     const struct resource_kind *kind;
     void *self;
     struct resource_traits traits;
-    uint32_t number; /* in the order of the supervisor */
-    int fds[2];      /* -1: none. The loop resets these two before `start`, and after EVENT_DOWN */
-    mono_ms due;     /* UINT64_MAX: never */
+    uint32_t number; /* its index in the supervisor's start order */
+    /* -1 if unused. The loop resets these and `due` before `start`, and after EVENT_DOWN */
+    int fds[2];
+    mono_ms due; /* when `turn` is needed; UINT64_MAX for never */
     bool has_report;
     struct supervisor_event report;
-    struct ctl_error error; /* of the report */
-    struct cause cause;     /* the same */
+    struct ctl_error error; /* the error of `report` */
+    struct cause cause;     /* the cause of `report` */
 };
 
-/* From the last report of a subprocess. A report has no reason until the subprocess has its first
- * result. */
+/* Converts the last report of a subprocess into the host's fitness. If the host is not fit and
+ * `why` is empty, the subprocess has no result yet, and the fitness is unknown. */
 static inline struct fitness resource_fitness(bool is_fit, const char *why, const char *public_why)
 {
     if (is_fit) {
@@ -77,7 +82,8 @@ static inline struct fitness resource_fitness(bool is_fit, const char *why, cons
     return (struct fitness){FITNESS_UNFIT, why, public_why};
 }
 
-/* For `judge`: this resource has answered only the consultations up to that number (A10). */
+/* Records in the pending EVENT_FITNESS that this resource has answered only the consultations for
+ * planned moves up to the number `answered` (A10). */
 static inline void resource_limit_consulted(struct resource_context *c, uint64_t answered)
 {
     c->fitness.consulted = min_u64(c->fitness.consulted, answered);
@@ -90,7 +96,8 @@ static inline struct supervisor_event *resource_report(struct resource *r, enum 
     return &r->report;
 }
 
-/* With r->error as its trouble. */
+/* Reports an event to the supervisor, with r->error as its trouble. Returns the trouble, so that
+ * the caller can add to it. */
 static inline struct trouble *resource_report_error(struct resource *r, enum event_type type)
 {
     struct trouble *trouble = &resource_report(r, type)->trouble;

@@ -22,7 +22,7 @@ enum {
     SWEEPS_MAX = 50,    /* 1 ms apart. A process may be stuck in the kernel, or be another user's */
 };
 
-struct child_fds { /* -1: it keeps that of its parent */
+struct child_fds { /* -1 keeps the parent's descriptor */
     int input, output[RUNNER_STREAMS], error_pipe;
 };
 
@@ -52,7 +52,7 @@ static void enter_group(const struct runner_task *t)
     }
 }
 
-/* Returns only if it fails, with an errno. */
+/* Executes the script in the new process. Returns only if that fails, with an errno. */
 static int execute(const struct runner_task *t, pid_t parent)
 {
     char *const *argv; /* the type for execvpe(), which does not change them */
@@ -97,7 +97,8 @@ static bool open_pipe(int *reader, int *writer)
     return fcntl(*reader, F_SETFL, O_NONBLOCK) == 0;
 }
 
-/* The input is a file, because a write to a pipe would block if the script does not read it. */
+/* Opens the script's standard input: a file in memory with `text`, or /dev/null. It is not a pipe,
+ * because a write would block if the script does not read. Returns false on failure. */
 static bool open_input(const char *text, int *fd)
 {
     *fd = text ? memfd_create("input", MFD_CLOEXEC) : open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -121,7 +122,8 @@ static bool open_output(struct runner *r, int writers[RUNNER_STREAMS])
            (output == RUNNER_ONE_PIPE || open_pipe(&r->pipes[RUNNER_ERR], &writers[RUNNER_ERR]));
 }
 
-/* The new process gets no signal before it has set its own actions. */
+/* Forks the script's process, and returns false on failure. Signals are blocked until the new
+ * process has set its own actions. */
 static bool make_process(struct runner *r, const struct child_fds *fds)
 {
     const pid_t self = getpid();
@@ -172,8 +174,8 @@ void runner_start(struct runner *r, const struct runner_task *task)
 
 /* ---- Steps ---- */
 
-/* Reads once, so that a script that never stops writing still reaches its limit. Closes a
- * descriptor at its end. */
+/* Reads one piece of the script's output, and closes the descriptor at its end. It reads only once,
+ * so that a script that never stops writing still reaches its time limit. */
 static void take_output(struct runner *r, int *fd, struct last_line *line)
 {
     static char piece[PIECE_SIZE];
@@ -202,7 +204,8 @@ static void look_for_end(struct runner *r)
     }
 }
 
-/* The process may have no group of its own, or none yet. */
+/* Signals the script's process group, or the process itself if it has no group of its own, or none
+ * yet. */
 static void send_signal(const struct runner *r, int number)
 {
     if (kill(-r->pid, number) != 0 || getpgid(r->pid) != r->pid) {

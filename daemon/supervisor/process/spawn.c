@@ -46,7 +46,8 @@ void spawn_close_from(int first)
     (void)close(list);
 }
 
-/* The signals are still blocked. One that is ignored, as under nohup, must not end the wait. */
+/* Stands in for a program as `exec-idle`: waits for a signal that ends raftctl, and exits with 0.
+ * The signals are still blocked. One that is ignored, as under nohup, must not end the wait. */
 [[noreturn]] static void idle(const struct spawn *s)
 {
     const sigset_t ending = relay_ending();

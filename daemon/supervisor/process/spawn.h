@@ -9,8 +9,8 @@
 #include <sys/types.h>
 
 struct spawn {
-    /* Borrowed; ends with NULL. Empty: the program only waits for a signal that ends it. NULL: a
-     * guardian without a program (guard.h). */
+    /* The program and its arguments; borrowed, and ends with NULL. If it is empty, the process only
+     * waits for a signal that ends it. NULL for a guardian without a program (guard.h). */
     char *const *argv;
     /* The mask that raftctl started with: signals that nohup or a shell's & blocked or ignored are
      * meant for the program. */
@@ -28,32 +28,33 @@ struct spawn {
     /* Runs in the guardian if raftctl has died, when no process of the program is left. It has a
      * copy of raftctl's memory, but none of its descriptors, and no command line. May be NULL. */
     void (*orphaned)(void *arg);
-    /* For a guardian without a program: kills what it guards instead. It is called again and again
-     * from the time of SIGKILL on. It may use only the memory that pin.h lists. False: nothing is
-     * left. May be NULL. */
+    /* For a guardian without a program: kills what it guards instead, and returns false if nothing
+     * is left. It is called repeatedly from the time of SIGKILL on, and may use only the memory
+     * that pin.h lists. May be NULL. */
     bool (*enforce)(void *arg);
     void *arg;
 };
 
-/* Give this process another name, so that pkill and pkill -f find only raftctl itself. It
+/* Gives this process another name, so that pkill and pkill -f find only raftctl itself. This
  * overwrites the command line, and so the strings of argv. */
 void spawn_rename(const struct spawn *s, const char *name);
 
-/* Close this descriptor and all higher ones, also where close_range() is missing or forbidden. */
+/* Closes this descriptor and all higher ones, also where close_range() is missing or forbidden. */
 void spawn_close_from(int first);
 
-/* Have this process killed when `parent` ends. False: it has ended already, so no signal comes. */
+/* Makes the kernel kill this process when `parent` ends. Returns false if the parent has already
+ * ended, so that no signal will come. */
 bool spawn_end_with(pid_t parent);
 
-/* Execute the program, unless `deadline` has passed. It is killed when `parent` ends. Returns only
- * if it fails: an errno, or ETIME if it was too late. */
+/* Executes the program, unless `deadline` has passed. The program is killed when `parent` ends.
+ * Returns only on failure, with an errno, or ETIME if it was too late. */
 int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline);
 
-/* Is there an executable program of this name, as execvp() looks for it? 0, or the errno with which
- * execvp() would fail. */
+/* Searches for an executable program of this name, as execvp() does. Returns 0, or the errno with
+ * which execvp() would fail. */
 int spawn_look(const char *name);
 
-/* The exit status for such an errno, as env, nice and timeout give it. */
+/* The exit statuses for a program that cannot be executed, as env, nice and timeout give them. */
 enum { SPAWN_NOT_RUNNABLE = 126, SPAWN_NOT_FOUND = 127 };
 int spawn_status(int error);
 

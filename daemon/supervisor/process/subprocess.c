@@ -7,7 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* SIGCONT comes when raftctl dies, as for the guardian. */
+/* Sets up the signals, session and descriptors of a new subprocess. Returns false on failure. The
+ * subprocess gets SIGCONT when raftctl dies, in case it was stopped. */
 static bool settle_down(int socket)
 {
     sigset_t all;
@@ -68,8 +69,8 @@ void subprocess_dismiss(const struct subprocess *a)
     }
 }
 
-/* On a terminal it may be a child of the front (relay.h). The front never reaps it, so its id is
- * valid there, too. */
+/* Kills and reaps the subprocess, if there is one. On a terminal it may be a child of the front
+ * process (relay.h). The front never reaps it, so its id is still valid then. */
 void subprocess_end(struct subprocess *a)
 {
     if (a->pid) {

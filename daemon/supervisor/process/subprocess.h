@@ -13,18 +13,19 @@ enum {
 }; /* in the subprocess. Of raftctl's other descriptors, only stderr stays */
 
 struct subprocess {
-    pid_t pid; /* 0: there is none */
+    pid_t pid; /* 0 if there is no subprocess */
     int socket;
 };
 
-/* `run` calls spawn_rename() when it has copied what it needs. All signals are blocked there. 0, or
- * -errno. */
+/* Forks a subprocess that calls `run` with all signals blocked. `run` calls spawn_rename() when it
+ * has copied what it needs. Returns 0, or -errno. */
 int subprocess_start(struct subprocess *a, void (*run)(void *arg), void *arg);
 void subprocess_send(const struct subprocess *a, const void *message,
                      size_t size); /* never waits */
-/* 1: a message; 0: none at the moment; -EPIPE: the subprocess has ended. */
+/* Receives the subprocess's next message without blocking. Returns 1 for a message, 0 if there is
+ * none now, or -EPIPE if the subprocess has ended. */
 int subprocess_next(const struct subprocess *a, void *message, size_t size);
-void subprocess_dismiss(const struct subprocess *a); /* it finishes, and ends */
+void subprocess_dismiss(const struct subprocess *a); /* asks it to finish its work and exit */
 void subprocess_end(struct subprocess *a);           /* kills and reaps it, if there is one */
 
 #endif
