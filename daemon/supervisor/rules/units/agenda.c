@@ -1,4 +1,5 @@
-/* A step first takes its event, then does what the phase needs, and then looks if that is due. */
+/* agenda.c - a step first handles its event, then does the work of the phase, and then polls
+ * systemd if that is due. */
 #include "supervisor/rules/units/agenda.h"
 
 #include <string.h>
@@ -9,7 +10,7 @@
 enum {
     SURVEY_MS = 30000,
 
-    TICK_MS = 250, /* for the limits of a holder */
+    TICK_MS = 250, /* how often a holder checks its time limits */
 };
 
 void agenda_init(struct agenda *a, const struct agenda_settings *settings, bool has_leftovers)
@@ -17,7 +18,8 @@ void agenda_init(struct agenda *a, const struct agenda_settings *settings, bool 
     a->settings = *settings;
     a->last.news = AGENDA_UNFIT;
     a->team.is_open = has_leftovers;
-    a->phase = has_leftovers ? AGENDA_IS_STOPPING : AGENDA_STANDS_BY; /* U8: it kills at once */
+    /* U8: leftovers are killed at once */
+    a->phase = has_leftovers ? AGENDA_IS_STOPPING : AGENDA_STANDS_BY;
 }
 
 void agenda_configure(struct agenda *a, const struct agenda_settings *settings)
@@ -27,7 +29,8 @@ void agenda_configure(struct agenda *a, const struct agenda_settings *settings)
 
 /* ---- Events ---- */
 
-/* If the gate has not opened since the last proof, that proof still holds. */
+/* Handles a command from raftctl to start, stop or kill the units. If the gate has not opened since
+ * the units were last proven down, a stop is confirmed at once. */
 static void on_order(const struct turn *x)
 {
     const enum agenda_order order = x->in->order;
@@ -80,7 +83,7 @@ static void on_acted(const struct turn *x)
     const enum chore_type action = x->a->action;
 
     x->a->action = CHORE_NONE;
-    if (action == CHORE_NONE) { /* it was given up */
+    if (action == CHORE_NONE) { /* the action was abandoned */
         return;
     }
     if (action <= CHORE_RELOAD) {
@@ -97,7 +100,8 @@ static void on_reloaded(const struct turn *x)
     survey_renew(x, true);
 }
 
-/* raftctl may be frozen. The guardian kills the services, but cannot stop a mount (U5). */
+/* Reports a failure and stops the units, after the gates were closed without a command. raftctl may
+ * be frozen, and the guardian kills the services, but cannot stop a mount (U5). */
 static void on_sealed(const struct turn *x)
 {
     rd_assert(agenda_is_open(x->a));
@@ -114,9 +118,10 @@ static void on_timer(const struct turn *x)
     }
 }
 
-/* ---- Looks ---- */
+/* ---- Polls ---- */
 
-/* While systemd starts or stops a unit, a look would only slow it down. */
+/* Returns the time of the next poll of systemd. Polls are rare while systemd starts or stops a
+ * unit, because they would only slow it down. */
 static mono_ms look_at(const struct agenda *a)
 {
     if (a->is_looking) {
@@ -129,8 +134,9 @@ static mono_ms look_at(const struct agenda *a)
     return goes_on && !team_is_complete(&a->team) ? 0 : a->look.at;
 }
 
-/* A question about a unit that is not loaded costs systemd milliseconds. So a companion that only
- * rests or runs is left to the survey, and to its control group. */
+/* Returns true if the next poll has to include this guarded unit. A query about a unit that is not
+ * loaded costs systemd milliseconds. So a companion whose state is steady is left to the periodic
+ * discovery, and to its control group. */
 static bool matters(const struct agenda *a, const struct slot *s)
 {
     if (a->phase == AGENDA_IS_STOPPING || s->may_run || s->is_passing) {
@@ -179,7 +185,7 @@ void agenda_step(struct agenda *a, mono_ms now, const struct agenda_event *in,
         installation_follow(&a->installation, in->sight, now);
     }
     takers[in->type](&x);
-    if (a->has_read) { /* the owner has yet to look at the groups that systemd has named */
+    if (a->has_read) { /* the caller has yet to inspect the control groups that systemd has named */
         return;
     }
     if (a->phase == phase) { /* otherwise a timer follows, after the report */

@@ -1,10 +1,11 @@
-/* agenda.h - decides what the unit manager does with the units of a lock. docs/design/supervisor.md
- * has the rules U1 to U17.
+/* agenda.h - the state machine that decides what the unit manager does with the units of a lock.
+ * docs/design/supervisor.md has the rules U1 to U17.
  *
- * The unit manager runs up to two commands at once: a *look*, which is `systemctl show`, and an
- * *action*. A new one replaces the one that still runs.
+ * The unit manager runs up to two things at once: a *poll*, which is `systemctl show`, and one
+ * other action that has a result. A new one replaces the one that still runs.
  *
- * Pure: events in, chores out, and the time is an argument. Threads: one. Ownership: plain data. */
+ * Pure: events in, actions out, and the time is an argument. Threads: one. Ownership: plain
+ * data. */
 #ifndef RAFTD_SUPERVISOR_RULES_UNITS_AGENDA_H
 #define RAFTD_SUPERVISOR_RULES_UNITS_AGENDA_H
 
@@ -18,11 +19,11 @@ enum agenda_order { AGENDA_WAIT, AGENDA_START, AGENDA_STOP, AGENDA_KILL };
 enum agenda_news {
     AGENDA_FIT,
     AGENDA_UNFIT,
-    AGENDA_UP, /* all were started. With a reason, one of them does not work at the moment */
+    AGENDA_UP, /* all units were started. If there is a reason, one of them does not work now */
     AGENDA_FAILED,
-    AGENDA_STOPS, /* the unit that `why` names */
+    AGENDA_STOPS, /* the unit that `why` names is being stopped */
     AGENDA_STUCK,
-    AGENDA_DOWN, /* the proof, after AGENDA_STOP or AGENDA_KILL */
+    AGENDA_DOWN, /* all units are proven down, after AGENDA_STOP or AGENDA_KILL */
 };
 
 #define AGENDA_NO_ANSWER "systemd does not answer"
@@ -32,22 +33,22 @@ enum agenda_news {
 struct agenda_report {
     enum agenda_news news;
     mono_ms until;    /* a standby reports again before this time */
-    bool restarts;    /* AGENDA_UP: a unit does, or has since the last report */
+    bool restarts;    /* AGENDA_UP: a unit restarts, or has since the last report */
     bool is_paused;   /* AGENDA_UP: the gate is open, and the operator starts the units */
     bool is_stuck;    /* AGENDA_UNFIT: a unit does not stop */
-    bool was_stopped; /* AGENDA_FAILED: in good order, as by systemctl stop */
+    bool was_stopped; /* AGENDA_FAILED: a unit was stopped cleanly, as by systemctl stop */
     char why[UNIT_WHY_SIZE];
     struct cause cause; /* AGENDA_UP, AGENDA_FAILED: if a single unit is the reason */
 };
 
 enum chore_type {
     CHORE_NONE,
-    CHORE_LOOK, /* at the slots with `is_asked` */
+    CHORE_LOOK, /* polls the units with `is_asked` */
 
-    /* Actions. Most are about the slots with `is_picked`. Up to CHORE_RELOAD, they are the
-     * survey's */
+    /* These actions have a result. Most apply to the units with `is_picked`. Those up to
+     * CHORE_RELOAD belong to the discovery of units */
     CHORE_SEEK,         /* team_add() for units that may be companions, and are not loaded */
-    CHORE_LIST_EARLIER, /* the units that systemd orders before it */
+    CHORE_LIST_EARLIER, /* lists the units that systemd orders before the picked one */
     CHORE_WRITE_GATES,  /* when all companions are known, it also removes those of former ones */
     CHORE_RELOAD,
 
@@ -56,17 +57,17 @@ enum chore_type {
     CHORE_START,
     CHORE_LAUNCH, /* a start that is not awaited */
     CHORE_STOP,
-    CHORE_NAME_USERS, /* of a mount */
-    CHORE_END_USERS,  /* by SIGTERM */
+    CHORE_NAME_USERS, /* lists the processes that use a mount */
+    CHORE_END_USERS,  /* sends them SIGTERM */
     CHORE_KILL_USERS,
 
-    /* These have no result */
-    CHORE_LIST_GROUPS, /* for the guardian. If that fails, the unit manager seals */
-    CHORE_CLOSE,       /* the gates, except those of handlers */
-    CHORE_SEAL,        /* all gates */
-    CHORE_KILL,        /* seals, and kills all listed groups */
-    CHORE_KILL_PICKED, /* their groups */
-    CHORE_FORGET,      /* the list of groups */
+    /* These actions have no result */
+    CHORE_LIST_GROUPS, /* lists the control groups for the guardian. A failure closes all gates */
+    CHORE_CLOSE,       /* closes the gates, except those of handlers */
+    CHORE_SEAL,        /* closes all gates */
+    CHORE_KILL,        /* closes all gates, and kills all listed control groups */
+    CHORE_KILL_PICKED, /* kills the control groups of the picked units */
+    CHORE_FORGET,      /* clears the list of control groups */
     CHORE_REPORT,
     CHORE_WARN,
     CHORE_TYPES,
@@ -74,7 +75,7 @@ enum chore_type {
 
 enum { AGENDA_CHORES_MAX = 10 };
 
-struct agenda_chores { /* to be done in this order, before the next step */
+struct agenda_chores { /* the caller performs these in order, before the next step */
     enum chore_type items[AGENDA_CHORES_MAX];
     uint32_t count;
     struct agenda_report report;
@@ -83,12 +84,12 @@ struct agenda_chores { /* to be done in this order, before the next step */
 
 enum agenda_event_type {
     AGENDA_TIMER,    /* also when a control group fills or empties */
-    AGENDA_ORDERED,  /* `order` and `is_paused` */
+    AGENDA_ORDERED,  /* a command from raftctl, with `is_paused` */
     AGENDA_PAUSED,   /* `is_paused` has changed since AGENDA_START */
-    AGENDA_LOOKED,   /* `text` is the output, also if it has failed */
-    AGENDA_ACTED,    /* the same */
+    AGENDA_LOOKED,   /* a poll has ended; `text` is its output, even after a failure */
+    AGENDA_ACTED,    /* an action has ended; `text` is its output */
     AGENDA_RELOADED, /* systemd has read its units again */
-    AGENDA_SEALED,   /* all gates were closed without an order. `text` may say why */
+    AGENDA_SEALED,   /* all gates were closed without a command. `text` may say why */
 };
 
 struct agenda_event {
@@ -97,64 +98,65 @@ struct agenda_event {
     bool is_paused;   /* the operator starts and stops the units */
     const char *text; /* borrowed */
     bool has_failed;
-    bool has_changed; /* CHORE_WRITE_GATES: systemd has to read them */
+    bool has_changed; /* CHORE_WRITE_GATES: systemd has to read the gates again */
     bool is_foreign;  /* CHORE_WRITE_GATES has failed, because another lock has a unit */
     const struct installation_sight *sight; /* if agenda_asks_for_sight(); otherwise NULL */
 };
 
 struct agenda_settings {
     uint64_t grace_ms;
-    uint64_t start_ms; /* 0: a start has no limit */
-    bool ends_users;   /* of a mount that is busy */
+    uint64_t start_ms; /* 0 if a start has no limit */
+    bool ends_users;   /* end the processes that keep a mount busy */
     bool is_dry;       /* no unit is stopped, and the gates are only tried */
     struct team_overrides overrides;
 };
 
 enum agenda_phase { AGENDA_STANDS_BY, AGENDA_HOLDS, AGENDA_IS_STOPPING };
 
-struct agenda { /* read only, outside this directory */
+struct agenda { /* read-only outside this directory */
     struct agenda_settings settings;
     enum agenda_phase phase;
-    mono_ms began; /* the phase */
+    mono_ms began; /* when the phase began */
     struct agenda_report last;
 
     bool is_looking;
-    bool is_fresh;             /* no unit was told anything since the last good look began */
-    bool has_read;             /* that look has ended in the last step */
-    bool has_news;             /* and this is the first step that works with it */
-    mono_ms asked_at, seen_at; /* when the present look began, and the last good one */
-    uint64_t look_ms[2];       /* that the last two good ones have taken */
+    bool is_fresh;             /* no unit got a command since the last successful poll began */
+    bool has_read;             /* that poll has ended in the last step */
+    bool has_news;             /* this is the first step that uses that poll's result */
+    mono_ms asked_at, seen_at; /* when the current poll began, and the last successful one */
+    uint64_t look_ms[2];       /* durations of the last two successful polls */
     struct retry look;
-    uint32_t rounds;             /* of looks in a row that have found new units */
-    char silence[UNIT_WHY_SIZE]; /* why the last look has failed; "": it has not */
+    uint32_t rounds;             /* consecutive polls that have found new units */
+    char silence[UNIT_WHY_SIZE]; /* why the last poll failed; "" if it succeeded */
     enum chore_type action;
-    bool needs_verdict; /* of a standby, about that look */
+    bool needs_verdict; /* a standby has yet to evaluate that poll */
     struct installation installation;
 
-    struct agenda_survey { /* what is known to be right for the present version of the team */
-        uint64_t sought, gated, reloaded; /* 1 + the version; 0: none */
-        uint64_t listed;                  /* a hash of the groups */
-        uint32_t ordered;                 /* named units */
+    struct agenda_survey { /* what is up to date for the current version of the unit group */
+        uint64_t sought, gated, reloaded; /* 1 + the version for which this step is done; or 0 */
+        uint64_t listed;                  /* a hash of the listed control groups */
+        uint32_t ordered;                 /* the number of named units whose order is known */
         mono_ms at;
         bool has_begun, needs_reload, is_foreign;
-        char trouble[UNIT_WHY_SIZE]; /* with the gates */
+        char trouble[UNIT_WHY_SIZE]; /* why the gates could not be written */
     } survey;
 
     struct agenda_hold {
         bool has_reset, is_up, has_failed, is_paused;
-        uint32_t attempts;  /* of the present start that have failed */
+        uint32_t attempts;  /* failed attempts of the current start */
         mono_ms attempt_at; /* these three are about the last attempt */
         bool has_failed_soon;
-        char failure[UNIT_WHY_SIZE]; /* "": it has not failed, or that is judged */
+        /* "" if the attempt has not failed, or its failure is evaluated */
+        char failure[UNIT_WHY_SIZE];
     } hold;
 
     struct agenda_stop {
-        bool is_ordered; /* and not only for units that run without the lock */
+        bool is_ordered; /* raftctl has asked for the stop, as opposed to a stop of stray units */
         bool is_sealed, is_stuck;
-        bool is_judged; /* the round is, and the next look begins another one */
+        bool is_judged; /* the round is evaluated, and the next poll begins another one */
         mono_ms kill_at, sweep_at, handlers_at;
-        mono_ms resists_since;    /* the first round without a proof; 0: there was none */
-        const struct slot *mount; /* that is busy, */
+        mono_ms resists_since;    /* time of the first round that left a unit running; or 0 */
+        const struct slot *mount; /* the mount that is busy */
         mono_ms busy_since;
         char users[UNIT_WHY_SIZE];
     } stop;
@@ -162,21 +164,26 @@ struct agenda { /* read only, outside this directory */
     struct team team;
 };
 
-/* `a` begins as zeros, with the named units in its team. `has_leftovers`: of an earlier holder. */
+/* Initializes the units' state machine. `a` has to be all zeros, except for the named units in its
+ * unit group. `has_leftovers` says that an earlier holder may have left units running, which are
+ * then killed. */
 void agenda_init(struct agenda *a, const struct agenda_settings *settings, bool has_leftovers);
-void agenda_configure(struct agenda *a, const struct agenda_settings *settings); /* at a reload */
-/* The owner first sets `has_processes` of the guarded units. `out` is overwritten. Before the owner
- * sleeps, its last step has to be an AGENDA_TIMER without chores. */
+void agenda_configure(struct agenda *a, const struct agenda_settings *settings); /* for a reload */
+/* Handles one event, and overwrites `out` with the actions to perform. The caller first sets
+ * `has_processes` of the guarded units. Before the caller sleeps, its last step has to be an
+ * AGENDA_TIMER that returns no actions. */
 void agenda_step(struct agenda *a, mono_ms now, const struct agenda_event *in,
                  struct agenda_chores *out);
 mono_ms agenda_due(const struct agenda *a, mono_ms now); /* when AGENDA_TIMER is needed */
 
-static inline bool agenda_is_open(const struct agenda *a) /* so AGENDA_SEALED may come */
+static inline bool agenda_is_open(const struct agenda *a) /* true while AGENDA_SEALED may come */
 {
     return a->phase == AGENDA_HOLDS && a->team.is_open;
 }
 
-/* Each verdict and each start follows such an event. A stop must not wait for a disk. */
+/* Returns true if an event of this type has to carry the current state of package installations.
+ * Each fitness decision and each start follows such an event. A stop needs none, because it must
+ * not wait for a disk. */
 static inline bool agenda_asks_for_sight(const struct agenda *a, enum agenda_event_type type)
 {
     return (type == AGENDA_LOOKED || type == AGENDA_ACTED) && a->phase != AGENDA_IS_STOPPING &&
@@ -188,7 +195,7 @@ static inline bool agenda_knows_team(const struct agenda *a)
     return a->survey.sought == 1 + a->team.version;
 }
 
-/* For raftctl, from the last report of a unit manager without the lock. */
+/* How raftctl derives a standby's fitness from the unit manager's last report. */
 enum { AGENDA_FIRST_MS = 4000 }; /* for the first report */
 struct fitness agenda_fitness(const struct agenda_report *last, mono_ms now);
 

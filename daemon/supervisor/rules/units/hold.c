@@ -1,4 +1,4 @@
-/* With the lock: the start, and whether the units work (U3, U9, U12 to U16). */
+/* hold.c - the units on a holder: their start, and whether they work (U3, U9, U12 to U16). */
 #include "base/human.h"
 #include "supervisor/rules/units/needs.h"
 #include "supervisor/rules/units/order.h"
@@ -16,8 +16,8 @@ void hold_begin(const struct turn *x)
     }
 }
 
-/* After a pause all begins anew, except that the gate is open already, and that a job has run. A
- * failure from before the pause stands. */
+/* Handles the start or end of a pause of the lock. After a pause the start begins anew, except that
+ * the gate is already open, and jobs count as started. A failure from before the pause remains. */
 void hold_pause(const struct turn *x)
 {
     struct agenda *a = x->a;
@@ -28,7 +28,8 @@ void hold_pause(const struct turn *x)
     a->last = (struct agenda_report){.news = AGENDA_UNFIT};
     a->hold.is_paused = x->in->is_paused;
     if (a->hold.is_paused) {
-        a->hold.failure[0] = 0; /* it is not judged yet, so it falls into the pause */
+        /* a failure that is not evaluated yet counts as part of the pause */
+        a->hold.failure[0] = 0;
         return;
     }
     a->hold = (struct agenda_hold){0};
@@ -54,8 +55,9 @@ static void end_start(const struct turn *x)
     }
 }
 
-/* U16. A unit is down, and a daemon that it needs has restarted since it last ran. So its gate may
- * have skipped its start. systemd soon forgets why a unit is down. */
+/* Flags the units whose start has to be repeated: those that are down, and need a daemon that has
+ * restarted since they last ran. Their gate may have skipped their start, and systemd soon forgets
+ * why a unit is down (U16). */
 static void find_owed(const struct turn *x)
 {
     TEAM_EACH (x->t, s) {
@@ -75,7 +77,8 @@ static void find_owed(const struct turn *x)
     }
 }
 
-/* The first start of a named unit need not wait for a look, because a second one does no harm. */
+/* Returns true if a picked unit has to wait for a daemon that it needs. The first start of a named
+ * unit does not wait for a poll, because a second start does no harm. */
 static bool awaits_daemons(const struct team *t)
 {
     TEAM_EACH (t, s) {
@@ -86,11 +89,12 @@ static bool awaits_daemons(const struct team *t)
     return false;
 }
 
-/* A failure of systemctl is judged after the next look. */
+/* Records the result of `systemctl start`. A failure is evaluated only after the next poll. */
 static void take_start(const struct turn *x)
 {
     struct agenda_hold *h = &x->a->hold;
-    const bool is_awaited = h->has_reset && !h->is_paused; /* it is not from before a pause */
+    /* the start is not from before a pause */
+    const bool is_awaited = h->has_reset && !h->is_paused;
 
     TEAM_EACH (x->t, s) {
         s->may_run |= s->is_picked;
@@ -105,10 +109,10 @@ static void take_start(const struct turn *x)
     turn_outdate(x);
 }
 
-/* Is another start worth a try? systemctl also fails if it only loses systemd, as in a
- * daemon-reexec. The job then goes on, or systemd has never got it. In the second case the unit is
- * inactive, as it is after a failed dependency. So that start is repeated only once, and only if it
- * took little time. */
+/* Returns true if a failed start of this unit should be repeated. systemctl also fails if it only
+ * loses its connection to systemd, as in a daemon-reexec. The job then continues, or systemd has
+ * never got it. In the second case the unit is inactive, as it is after a failed dependency. So
+ * that start is repeated only once, and only if it took little time. */
 static bool may_still_start(const struct agenda_hold *h, const struct unit *u)
 {
     if (unit_has_failed(u) || unit_awaits_restart(u) || unit_is_stopping(u)) {
@@ -117,7 +121,8 @@ static bool may_still_start(const struct agenda_hold *h, const struct unit *u)
     return unit_is_down(u) ? h->attempts == 1 && h->has_failed_soon : h->attempts < ATTEMPTS_MAX;
 }
 
-/* A companion may fail, as it may at a boot. */
+/* Decides after a failed start whether to retry or give up. Only a named unit fails the holder; a
+ * companion may fail, as it may at a boot. */
 static void judge_failed_start(const struct turn *x)
 {
     struct agenda_hold *h = &x->a->hold;
@@ -142,7 +147,8 @@ void hold_take(const struct turn *x, enum chore_type action)
     }
 }
 
-/* A unit may have reached its limit of starts. */
+/* Begins `systemctl reset-failed` for the failed units, because a unit may have reached its limit
+ * of starts. */
 static void reset_failed(const struct turn *x)
 {
     bool has_any = false;
@@ -158,8 +164,8 @@ static void reset_failed(const struct turn *x)
     }
 }
 
-/* The gate opens only after systemd has answered, because a systemd that hangs could not prove a
- * stop. True: all units were started. */
+/* Takes the next step of the start, and returns true when all units were started. The gate opens
+ * only after systemd has answered, because a systemd that hangs could not prove a stop. */
 static bool start_next(const struct turn *x)
 {
     struct agenda *a = x->a;
@@ -219,10 +225,11 @@ static void mind_start_time(const struct turn *x)
     }
 }
 
-/* ---- Whether they work ---- */
+/* ---- Whether the units work ---- */
 
-/* A unit without a process of its own, such as postgresql.service, works only if its parts do: the
- * services that end with it, and that it starts or that are enabled as PartOf= it. */
+/* Returns true if `s` is a daemon that is part of a named unit without a process of its own, such
+ * as postgresql.service. Such a unit works only if its parts do: the services that end with it, and
+ * that it starts or that are enabled as PartOf= it. */
 static bool is_part(const struct team *t, const struct slot *s, bool is_paused)
 {
     TEAM_EACH (t, whole) {
@@ -243,7 +250,8 @@ bool hold_watches(const struct team *t, const struct slot *companion)
     return is_part(t, companion, false) || team_is_triggered(t, companion, "");
 }
 
-/* A client of a socket or an automount notices no difference. */
+/* Returns true if an active socket, automount or named trigger starts the unit on demand. Its
+ * clients then do not notice whether it is running. */
 static bool is_on_demand(const struct team *t, const struct slot *s)
 {
     TEAM_EACH (t, trigger) {
@@ -258,7 +266,8 @@ static bool is_on_demand(const struct team *t, const struct slot *s)
     return false;
 }
 
-/* A job may fail, and runs again at its next time. */
+/* Returns true if the holder's health depends on this unit now. It never depends on a job, which
+ * may fail, and runs again at its next time. */
 static bool is_watched(const struct turn *x, const struct slot *s)
 {
     const struct team *t = x->t;
@@ -268,7 +277,7 @@ static bool is_watched(const struct turn *x, const struct slot *s)
         team_is_triggered(t, s, ".timer")) {
         return false;
     }
-    if (team_is_named(t, s)) { /* with RestartMode=direct, its start outlasts a crash */
+    if (team_is_named(t, s)) { /* with RestartMode=direct, its start continues across a crash */
         return (s->is_started && !s->is_owed) || is_paused ||
                (s->is_picked && x->a->action == CHORE_START && !s->may_run &&
                 !unit_is_down(&s->unit));
@@ -276,7 +285,8 @@ static bool is_watched(const struct turn *x, const struct slot *s)
     return !s->is_owed && (is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s)));
 }
 
-/* A false condition ends a start with success, so only the state tells. */
+/* Evaluates all watched units, and returns the worst status. Only a unit's state shows whether it
+ * works, because a start with a false condition also succeeds. */
 static struct life_verdict judge(const struct turn *x)
 {
     struct life_verdict worst = {0}, verdict;
@@ -331,7 +341,8 @@ static void report(const struct turn *x, const struct life_verdict *v, bool is_s
     }
 }
 
-/* No verdict ends the claim, but raftd gets its reason, so that no view says that the service works. */
+/* Reports the units' status while the lock is paused. No failure ends the claim then, but raftd
+ * gets its reason, so that no view says that the service works. */
 static void report_in_pause(const struct turn *x)
 {
     x->a->hold.is_up = true;
@@ -340,8 +351,9 @@ static void report_in_pause(const struct turn *x)
     turn_report(x, AGENDA_UP, "%s", verdict.why)->is_paused = true;
 }
 
-/* A systemd that does not answer is no failure while the services have processes: they may well
- * work, and could not be stopped. */
+/* Does a holder's work after each event: starts the units, and reports their status. A systemd that
+ * does not answer is no failure while the services have processes, because they may well work, and
+ * could not be stopped. */
 void hold_work(const struct turn *x)
 {
     struct agenda *a = x->a;

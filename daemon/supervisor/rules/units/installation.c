@@ -21,7 +21,9 @@ void installation_follow(struct installation *i, const struct installation_sight
     i->has_stopped &= is_of_any_package(sight->kind) || sight->kind == INSTALLATION_OF_UNITS;
 }
 
-/* If a package of the units explains the stop, the other packages need not be waited for. */
+/* Records that a unit has stopped during an installation of other or unknown packages, which then
+ * has to be waited for. If a package of the units explains the stop, the other packages need not be
+ * waited for. */
 void installation_note_stop(struct installation *i)
 {
     i->has_stopped |= is_of_any_package(i->sight.kind);

@@ -6,32 +6,36 @@
 
 #include "supervisor/rules/units/life.h"
 
-enum { INSTALLATION_PATIENCE_MS = 30000 }; /* for one that may have nothing to do with the units */
+/* how long to wait for an installation that may not concern the units */
+enum { INSTALLATION_PATIENCE_MS = 30000 };
 
-enum installation_kind { /* of several, the one that is later here counts */
+enum installation_kind { /* if several apply, the highest value wins */
                          INSTALLATION_NONE,
-                         INSTALLATION_UNPACKED, /* a package of the units is, and no manager runs */
-                         INSTALLATION_OF_OTHERS,  /* it runs, but for no package of the units */
-                         INSTALLATION_OF_UNKNOWN, /* it runs, and does not show its packages */
+                         /* a package of the units is only unpacked, and no package manager runs */
+                         INSTALLATION_UNPACKED,
+                         /* a package manager runs, but for no package of the units */
+                         INSTALLATION_OF_OTHERS,
+                         /* a package manager runs, and does not show its packages */
+                         INSTALLATION_OF_UNKNOWN,
                          INSTALLATION_OF_UNITS,
-                         INSTALLATION_BROKEN, /* it has left their package without some files */
+                         INSTALLATION_BROKEN, /* a package of the units was left half installed */
 };
 
 struct installation_sight {
     enum installation_kind kind;
-    const char *manager; /* a constant */
+    const char *manager; /* the package manager's name; a constant */
     char package[96];
 };
 
 struct installation {
     struct installation_sight sight;
-    mono_ms since, seen_at; /* of that kind: the first time, and the last one */
-    bool has_stopped;       /* a unit, so it concerns them whatever its packages are */
+    mono_ms since, seen_at; /* when this kind was first and last seen */
+    bool has_stopped; /* a unit has stopped meanwhile, so the installation concerns the units */
 };
 
 void installation_follow(struct installation *i, const struct installation_sight *sight,
                          mono_ms now);
-void installation_note_stop(struct installation *i); /* a unit has stopped without an order */
+void installation_note_stop(struct installation *i); /* a unit has stopped unexpectedly */
 bool installation_forbids(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE]);
 
 #endif

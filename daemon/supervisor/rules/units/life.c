@@ -29,7 +29,8 @@ static enum life_state state_of(const struct unit *u)
     return strstr(u->freezer, "frozen") ? LIFE_FROZEN : LIFE_RUNS;
 }
 
-/* Some programs exit with 0 after a while, so that systemd starts them afresh. */
+/* Records the end of a run that systemd restarts. An exit with 0 is no crash, because some programs
+ * exit after a while so that systemd starts them afresh. */
 static void count_end(struct life *l, const struct unit *u, mono_ms now)
 {
     const bool is_crash = strcmp(u->result, "success") != 0;
@@ -52,8 +53,9 @@ static void count_run(struct life *l, mono_ms seen_at)
     l->crashes = seen_at >= l->since + FORGIVEN_MS ? 0 : l->crashes;
 }
 
-/* True: it has ended since the last report, and systemd restarts it or has done so. A restart by
- * hand sets the number of restarts to 0. */
+/* Updates the history from the unit's current state. Returns true if the unit has ended since the
+ * last report, and systemd restarts it or has done so. A manual restart does not count, because it
+ * sets the number of restarts to 0. */
 static bool follow(struct life *l, const struct unit *u, mono_ms seen_at, mono_ms now)
 {
     const enum life_state state = state_of(u);
@@ -100,7 +102,8 @@ static void judge_down(struct life *l, const struct unit *u, const struct life_r
     l->ended_at = 0;
 }
 
-/* A run that is under way always gets its chance. */
+/* Sets `out` to failed if systemd's restarts have not kept the unit up within the timeout. It is
+ * called only between runs, so a run that is under way always gets its chance. */
 static void judge_restarts(const struct life *l, const struct unit *u,
                            const struct life_rules *rules, mono_ms now, struct life_verdict *out)
 {
@@ -132,7 +135,9 @@ static void judge_time(const struct life *l, const struct unit *u, const struct 
     }
 }
 
-/* systemd usually says within milliseconds why a service has no process. */
+/* Returns true if the unit's current state is not worth reporting as a problem: it starts on
+ * demand, or has only just lost its processes. systemd usually says within milliseconds why a
+ * service has no process. */
 static bool is_excused(const struct life *l, const struct life_rules *rules, mono_ms now)
 {
     if (rules->is_on_demand) {

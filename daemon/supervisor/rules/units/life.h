@@ -15,45 +15,47 @@ enum life_state {
     LIFE_STARTS,
     LIFE_STOPS,
     LIFE_WAITS, /* for an automatic restart */
-    LIFE_EMPTY, /* it is active, and its processes have ended */
+    LIFE_EMPTY, /* the unit is active, but its processes have ended */
     LIFE_FROZEN,
     LIFE_DOWN,
 };
 
 struct life {
     enum life_state state;
-    mono_ms since; /* in this state, and with this invocation */
+    mono_ms since; /* when this state or invocation began */
     char invocation[sizeof((struct unit *)NULL)->invocation];
     char restarts[sizeof((struct unit *)NULL)->restarts];
-    char result[40];  /* of its last end, such as " (exit-code)"; "": it is not known to be bad */
+    char result[40];  /* the result of the last end, such as " (exit-code)"; "" unless it was bad */
     struct cause end; /* that end, for raftd */
-    bool has_worked, has_lasted; /* in this claim; in its last run */
+    bool has_worked, has_lasted; /* it has worked in this claim; its last run has lasted */
     bool is_suspect;             /* its next run has to last */
-    mono_ms ended_at;            /* its first end since it has worked; 0: there was none */
-    uint32_t crashes;            /* with only short runs between them, */
-    mono_ms crashed_at;          /* and the first of them */
+    mono_ms ended_at;            /* the unit's first end since it has worked; or 0 */
+    uint32_t crashes;            /* crashes with only short runs between them */
+    mono_ms crashed_at;          /* time of the first of those crashes */
 };
 
 struct life_rules {
-    uint64_t start_ms; /* 0: a start has no limit */
+    uint64_t start_ms; /* 0 if a start has no limit */
     uint64_t stop_ms;
-    mono_ms seen_at;   /* systemd's report is not older */
+    mono_ms seen_at;   /* systemd's report is at least this recent */
     bool is_on_demand; /* a socket or the like starts it when it is needed */
-    bool is_optional;  /* it need not start, but must not end */
+    bool is_optional;  /* the unit need not start, but must not end */
 };
 
 enum life_news { LIFE_WORKS, LIFE_AILS, LIFE_WAS_STOPPED, LIFE_HAS_FAILED };
 
 struct life_verdict {
     enum life_news news;
-    bool restarts; /* so its check needs a new start period */
+    bool restarts; /* the unit restarts, so its check needs a new start period */
     char why[UNIT_WHY_SIZE];
-    struct cause cause; /* it has no code while the unit only starts or stops */
+    struct cause cause; /* has no code while the unit only starts or stops */
 };
 
-/* For a unit that may run already. Its earlier restarts do not count. */
+/* Begins to track the health of a unit, which may already be running. Its earlier restarts do not
+ * count. */
 void life_begin(struct life *l, const struct unit *u);
-/* At least once a second, and after each report. */
+/* Updates a unit's history, and stores in `out` whether the unit works, is degraded, was stopped or
+ * has failed. Call it at least once a second, and after each report from systemd. */
 void life_judge(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
                 struct life_verdict *out);
 

@@ -13,7 +13,8 @@ enum {
 
 /* ---- Places ---- */
 
-/* `relations`: those of a companion to another unit that put both in one place. */
+/* Returns true if the companion `s` shares the position `place` in the start order, because a unit
+ * there starts or triggers it, or because it has one of `relations` to a unit there. */
 static bool belongs_to(const struct team *t, const struct slot *s, uint32_t place,
                        unsigned relations)
 {
@@ -41,8 +42,9 @@ static void place_companions(struct team *t, uint32_t place, unsigned relations)
     }
 }
 
-/* If an earlier unit of the file starts this one and waits for it, both would wait for each other.
- * So this one takes the place of that unit. A file may also name a unit twice. */
+/* Returns the position of a named unit in the start order. If an earlier unit of the file starts
+ * this one and waits for it, this one takes that unit's position, because otherwise both would wait
+ * for each other. A file may also name a unit twice. */
 static uint32_t place_of_named(const struct team *t, const struct slot *s)
 {
     const struct slot *first = team_find(t, s->unit.id);
@@ -59,7 +61,9 @@ static uint32_t place_of_named(const struct team *t, const struct slot *s)
 
 /* ---- Needs ---- */
 
-/* raftctl starts no job. A timer or a path does no work that another unit could need. */
+/* Returns true if a gate may require this unit to be up: a guarded mount, service or socket. Jobs
+ * do not qualify, because raftctl starts none, and a timer or a path does no work that another unit
+ * could need. */
 static bool can_be_needed(const struct team *t, const struct slot *s)
 {
     const struct unit *u = &s->unit;
@@ -83,8 +87,8 @@ static uint32_t needs_of(const struct team *t, const struct slot *s)
     return needs;
 }
 
-/* A companion has the place of the first named unit that starts it. If none does, it has the place
- * of the last one with which it ends. */
+/* Computes `place` and `needs` of all units. A companion gets the position of the first named unit
+ * that starts it, or else of the last named unit with which it ends. */
 void needs_plan(struct team *t)
 {
     TEAM_EACH (t, s) {
@@ -133,7 +137,9 @@ bool needs_rests_on(const struct team *t, const struct slot *s, const struct slo
            !needs_may_idle(t, other);
 }
 
-/* Only a daemon is restarted by systemd itself. */
+/* Returns a hash of the invocation ids of the daemons that the unit needs, or 0 if a started one is
+ * not active. Other kinds of units are left out, because systemd restarts only daemons by
+ * itself. */
 uint64_t needs_runs(const struct team *t, const struct slot *s)
 {
     uint64_t hash = 0;

@@ -21,7 +21,8 @@ static bool lists(const char *list, const char *name)
     return false;
 }
 
-/* The list lacks a unit that is not loaded and has only its own Before=. */
+/* Returns true if the unit is in systemd's `list` of earlier units, or is ordered before a unit in
+ * it. The list lacks a unit that is not loaded and has only its own Before=. */
 static bool is_listed(const struct unit *u, const char *list)
 {
     for (struct unit_relation relation = {0}; unit_next_relation(u, &relation);) {
@@ -49,7 +50,8 @@ void order_read(struct team *t, struct slot *s, const char *list)
     }
 }
 
-/* Adds the order, unless it would make a circle. `earlier` is transitive. */
+/* Orders the unit `second` after the unit `first` in the transitive bit sets `earlier`. Returns
+ * false, and changes nothing, if that would make a cycle. */
 static bool put_after(uint32_t *earlier, uint32_t count, uint32_t second, uint32_t first)
 {
     if (earlier[first] & BIT(second)) {
@@ -63,8 +65,9 @@ static bool put_after(uint32_t *earlier, uint32_t count, uint32_t second, uint32
     return true;
 }
 
-/* A unit comes after all earlier ones, because systemd orders only units that both have a job. If
- * that is not possible, raftd-lock@ stops first at a shutdown, and raftctl keeps the order. */
+/* Orders each named unit after all earlier ones of the file, and not just after the previous one,
+ * because systemd orders only units that both have a job. If that is not possible, raftd-lock@
+ * stops first at a shutdown, and raftctl keeps the order. */
 void order_plan(struct team *t)
 {
     uint32_t earlier[TEAM_NAMED_MAX] = {0};
@@ -104,7 +107,8 @@ bool order_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_S
 
 /* ---- Starts ---- */
 
-/* It would run if it had no gate, as an enabled unit does. A target has a job during the boot. */
+/* Returns true if the unit would run without its gate, because an unguarded unit that is active
+ * starts it. A target with a job, as during the boot, counts as active. */
 static bool is_enabled(const struct team *t, const struct slot *s)
 {
     TEAM_EACH (t, other) {
@@ -116,8 +120,9 @@ static bool is_enabled(const struct team *t, const struct slot *s)
     return false;
 }
 
-/* 0: raftctl does not start it. systemd refuses a socket whose service runs already, so a socket
- * starts just before the named unit of its place. */
+/* Returns the unit's rank in the start order, or 0 if raftctl does not start it now. A socket
+ * starts just before the named unit that it belongs to, because systemd refuses a socket whose
+ * service runs already. */
 static uint32_t start_rank(const struct team *t, const struct slot *s, bool only_owed)
 {
     const struct unit *u = &s->unit;
@@ -158,13 +163,14 @@ struct slot *order_pick_start(struct team *t, bool only_owed)
 
 /* ---- Stops ---- */
 
-/* Between named units only the file counts. */
+/* Returns true if `s` has to stop before `other`. Between two named units, only their order in the
+ * lock file counts. */
 static bool stops_before(const struct team *t, const struct slot *s, const struct slot *other)
 {
     if (team_is_named(t, s) && team_is_named(t, other)) {
         return s > other;
     }
-    if (unit_accepts(&other->unit) && s->is_passing) { /* or new ones would keep coming */
+    if (unit_accepts(&other->unit) && s->is_passing) { /* or new connections would keep coming */
         return false;
     }
     if (team_relation(t, s, other) & RELATION_AFTER ||
@@ -185,7 +191,8 @@ static bool has_to_wait(const struct team *t, const struct slot *s, const bool *
     return false;
 }
 
-/* The file and the units can make a circle. Then the last named unit begins. */
+/* Picks the units that may stop next, and returns the first, or NULL if none is left. If the file
+ * and the units' dependencies form a cycle, the last named unit stops first. */
 struct slot *order_pick_stop(struct team *t,
                              bool (*is_left)(const struct team *t, const struct slot *s))
 {

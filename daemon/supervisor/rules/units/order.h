@@ -1,4 +1,4 @@
-/* order.h - the order in which the units of a team start and stop (U3, U4, U11).
+/* order.h - the order in which the units of a unit group start and stop (U3, U4, U11).
  *
  * Pure. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_RULES_UNITS_ORDER_H
@@ -6,14 +6,16 @@
 
 #include "supervisor/rules/units/team.h"
 
-/* Takes all units that systemd orders before a named one, a line for each. NULL: they are not
- * known. */
+/* Records which units systemd orders before the named unit `s`. `list` has one unit per line, or is
+ * NULL if they are not known. */
 void order_read(struct team *t, struct slot *s, const char *list);
-/* After that for each named unit: sets `after` and `precedes_lock`. */
+/* Computes the ordering that the gates add (`after` and `precedes_lock`). Call it after
+ * order_read() for each named unit. */
 void order_plan(struct team *t);
 bool order_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 
-/* These set `is_picked` of the units whose turn it is, and return the first; NULL: none is left. */
+/* These set `is_picked` of the units that start or stop next. They return the first such unit, or
+ * NULL if none is left. */
 struct slot *order_pick_start(struct team *t, bool only_owed);
 struct slot *order_pick_stop(struct team *t,
                              bool (*is_left)(const struct team *t, const struct slot *s));

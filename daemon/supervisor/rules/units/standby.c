@@ -1,8 +1,10 @@
-/* Without the lock: the gates are in place, and no guarded unit runs (U1, U2, U13). */
+/* standby.c - the units on a standby: the gates are in place, and no guarded unit runs (U1, U2,
+ * U13). */
 #include "base/shell.h"
 #include "supervisor/rules/units/turn.h"
 
-/* A job alone is harmless behind a closed gate. At a boot, it may wait for a long time. */
+/* Returns true if a guarded unit runs on this standby. A pending systemd job does not count: it is
+ * harmless behind a closed gate, and may wait for a long time at a boot. */
 static bool is_stray(const struct slot *s)
 {
     const struct unit *u = &s->unit;
@@ -10,7 +12,9 @@ static bool is_stray(const struct slot *s)
     return s->is_guarded && (!unit_is_at_rest(u) || u->has_processes);
 }
 
-/* Units that ran before the lock had them get their time to stop. */
+/* Begins a stop, and returns true, if a unit with this value of `was_gated` runs without the lock.
+ * A unit that has passed its gate is killed. One that ran before it had a gate gets the grace
+ * period. */
 static bool stop_strays(const struct turn *x, bool was_gated)
 {
     TEAM_EACH (x->t, s) {
@@ -77,13 +81,14 @@ static void judge(const struct turn *x)
     (void)turn_report(x, AGENDA_FIT, "%s", "");
 }
 
-/* Each look is answered with a report, so raftctl notices when systemd or the unit manager
- * hangs. */
+/* Does a standby's work after each event: maintains the gates, stops stray units, and reports the
+ * host's fitness. Each poll is answered with a report, so that raftctl notices when systemd or the
+ * unit manager hangs. */
 void standby_work(const struct turn *x)
 {
     struct agenda *a = x->a;
 
-    if (a->has_news) { /* the last verdict stands until the survey has ended */
+    if (a->has_news) { /* the last result stands until the discovery has ended */
         (void)turn_report(x, a->last.news == AGENDA_FIT ? AGENDA_FIT : AGENDA_UNFIT, "%s",
                           a->last.why);
         a->survey.gated = 0; /* a gate may have been deleted */

@@ -1,5 +1,5 @@
-/* The stop, and its proof (U4, U5, U6). A *round* tells each unit that is left to stop, and ends
- * with a look. */
+/* stop.c - stops the units, and proves that they are down (U4, U5, U6). A *round* asks each unit
+ * that is left to stop, and ends with a poll. */
 #include <string.h>
 
 #include "base/check.h"
@@ -53,7 +53,7 @@ static bool is_untold_work(const struct team *t, const struct slot *s)
     return is_untold(t, s) && !s->is_handler;
 }
 
-/* The one that should have stopped first; NULL: none. */
+/* Returns the first unit in the stop order that is not down yet, or NULL. */
 static struct slot *find_left(const struct turn *x)
 {
     return order_pick_stop(x->t, is_left);
@@ -72,7 +72,8 @@ static void tell(const struct turn *x, enum agenda_news news, const char *id, co
     }
 }
 
-/* The processes that a service leaves behind would keep a mount busy. */
+/* Returns true while the stop has to wait for processes that a stopped service has left behind, and
+ * kills them after a delay. They would keep a mount busy. */
 static bool awaits_leftovers(const struct turn *x)
 {
     bool waits = false, kills = false;
@@ -92,7 +93,8 @@ static bool awaits_leftovers(const struct turn *x)
     return waits;
 }
 
-/* systemd runs no ExecStop= if it interrupts the start. */
+/* Returns true while the stop waits, for a limited time, for a oneshot service to finish starting.
+ * systemd runs no ExecStop= if it interrupts the start. */
 static bool awaits_set_up(const struct turn *x)
 {
     TEAM_EACH (x->t, s) {
@@ -113,8 +115,9 @@ static bool spares_handlers(const struct turn *x)
     return p->is_ordered && x->now < p->kill_at && !p->is_sealed;
 }
 
-/* U4. The stop of a barrier, or of a link to the disk, would fail or do harm below a mount that is
- * busy. It waits for the next round, unless the lock is being lost. */
+/* Returns true if the remaining units have to wait for the next round, because a mount above them
+ * is busy. The stop of a barrier, or of a link to the disk, would then fail or do harm. There is no
+ * wait if the lock is being lost (U4). */
 static bool awaits_mount(const struct turn *x)
 {
     TEAM_EACH (x->t, s) {
@@ -125,7 +128,8 @@ static bool awaits_mount(const struct turn *x)
     return false;
 }
 
-/* False: all were told, or the others have to wait. */
+/* Begins to stop the next units. Returns false if all were asked to stop in this round, or if the
+ * others have to wait. */
 static bool stop_next(const struct turn *x)
 {
     if (awaits_mount(x)) {
@@ -228,7 +232,8 @@ static void prove(const struct turn *x)
     turn_enter(x, AGENDA_STANDS_BY);
 }
 
-/* A handler may have started until now, so the proof needs another look. True: it does not. */
+/* Closes all gates, and returns true if the stop can be proven without another poll. That is not so
+ * if there are handler units, because one may have started until now. */
 static bool seal(const struct turn *x)
 {
     bool has_handlers = false;

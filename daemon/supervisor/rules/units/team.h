@@ -1,5 +1,6 @@
-/* team.h - the units that run only on the holder: those that the file names, and their
- * *companions* (U10). It also has their neighbours, whose dependencies decide that.
+/* team.h - the unit group: the units that run only on the holder. These are the units that the lock
+ * file names, and their *companions* (U10). The group also tracks their neighbors, whose
+ * dependencies decide which units are companions.
  *
  * Pure. Threads: one. Ownership: plain data, which begins as zeros. Most of it is never touched. */
 #ifndef RAFTD_SUPERVISOR_RULES_UNITS_TEAM_H
@@ -10,32 +11,33 @@
 enum { TEAM_MAX = 256, TEAM_NAMED_MAX = 16 };
 
 struct slot {
-    char name[UNIT_NAME_SIZE]; /* as it was added, which may be an alias; "": the slot is free */
-    bool is_read;              /* `unit` is valid */
-    bool is_wanted;            /* the next look has to read it */
-    bool is_asked;             /* the present look reads it */
-    bool is_picked;            /* the present action is about it */
+    /* the name as it was added, maybe an alias; "" if the slot is free */
+    char name[UNIT_NAME_SIZE];
+    bool is_read;   /* `unit` is valid */
+    bool is_wanted; /* the next poll has to read the unit */
+    bool is_asked;  /* the current poll reads the unit */
+    bool is_picked; /* the current action applies to the unit */
 
-    /* What the dependencies say */
+    /* Derived from the dependencies */
     bool is_guarded;
     bool is_handler;   /* it is guarded only because the end of a unit starts it */
     bool is_passing;   /* it exists only while it runs, so it can have no gate */
     bool is_concerned; /* it is a companion, or would be one if it could be guarded */
     bool is_ordered;   /* `earlier` is known */
     uint32_t earlier;  /* of a named unit: bits for the named units that systemd orders before it */
-    uint32_t after;    /* and for those that its gate orders before it */
-    uint32_t place;    /* in the order of the file: the number of a named unit (needs.h) */
+    uint32_t after;    /* bits for the named units that its gate orders before it */
+    uint32_t place;    /* position in the start order: the index of a named unit (needs.h) */
     uint32_t needs;    /* bits for the named units that its gate requires to be up */
 
-    /* What the agenda knows */
+    /* Used by the state machine */
     bool was_warned, was_gated, had_processes;
     bool has_stirred; /* its processes have come or gone since it was read */
-    bool is_started;  /* in this claim */
-    bool may_run;     /* it was told to start after the last report */
+    bool is_started;  /* it was started in this claim */
+    bool may_run;     /* it was asked to start after the last poll */
     bool has_run;     /* it was started or seen running, and has not been seen down since */
     bool is_owed;     /* its gate may have skipped a start, so that start is repeated */
-    uint64_t runs;    /* needs_runs() at the last time for `has_run` */
-    mono_ms told_at;  /* to stop, in this round; 0: it was not */
+    uint64_t runs;    /* needs_runs() when `has_run` was last set */
+    mono_ms told_at;  /* when it was asked to stop in this round; or 0 */
     bool resists;     /* it is a mount, and systemctl has failed to stop it in this round */
     struct life life;
 
@@ -46,7 +48,7 @@ struct team {
     struct unit_host host;
     uint32_t named, count; /* the first slots are the named ones, in the order of the file */
     uint64_t version;      /* grows when the set of gates changes */
-    bool is_open;          /* a unit may have started under a claim since the last proof */
+    bool is_open;          /* a unit may have started under a claim since all were proven down */
     bool is_full;          /* a unit has found no slot */
     bool precedes_lock;    /* the gates order the named units before raftd-lock@ */
     uint8_t relations[TEAM_MAX][TEAM_MAX]; /* enum relation */
@@ -56,10 +58,10 @@ struct team {
 #define TEAM_EACH(t, s)                                                                            \
     for (typeof (&(t)->slots[0])(s) = (t)->slots; (s) < (t)->slots + (t)->count; (s)++)
 
-void team_name(struct team *t, const char *name); /* the next unit of the file */
-void team_add(struct team *t, const char *name);  /* a unit that may be a companion */
-/* Takes the output of `systemctl show` for the slots with `is_asked`, in their order. Returns the
- * first one that it lacks; NULL: none. */
+void team_name(struct team *t, const char *name); /* adds the next unit of the file */
+void team_add(struct team *t, const char *name);  /* adds a possible companion */
+/* Parses the output of `systemctl show` for the units with `is_asked`, in their order, and
+ * recomputes which units are guarded. Returns the first unit that the output lacks, or NULL. */
 const struct slot *team_read(struct team *t, const char *text);
 bool team_is_at_rest(const struct team *t);  /* no guarded unit is known to run */
 bool team_is_complete(const struct team *t); /* no unit that matters is unread */
@@ -75,12 +77,13 @@ static inline unsigned team_relation(const struct team *t, const struct slot *of
     return t->relations[of - t->slots][to - t->slots];
 }
 
-const struct slot *team_find(const struct team *t, const char *name); /* NULL: it has no slot */
+const struct slot *team_find(const struct team *t, const char *name); /* NULL if it has no slot */
 bool team_needs_gate(const struct slot *s);
-bool team_has_gate(const struct team *t, const struct slot *s); /* systemd has loaded it */
+bool team_has_gate(const struct team *t, const struct slot *s); /* systemd has loaded the gate */
 bool team_is_triggered(const struct team *t, const struct slot *s, const char *by_named_suffix);
-/* These return false if there is nothing to say. Why a named unit cannot run under the lock; and
- * which unit is not guarded although it may belong to the service. */
+/* These write a message to `why`, or return false if there is none. team_refuses() says why a named
+ * unit cannot run under the lock. team_warns() says that a unit is not guarded although it may
+ * belong to the service. */
 bool team_refuses(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 bool team_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 

@@ -44,8 +44,8 @@ uint64_t turn_patience_ms(const struct agenda *a)
     return max_u64(SILENCE_MS, 4 * a->look_ms[0]);
 }
 
-/* systemd answers questions before it runs jobs, so many unit managers could keep it from its
- * work. */
+/* Returns the time in ms between two routine polls, which grows if systemd answers slowly. systemd
+ * answers queries before it runs jobs, so many unit managers could keep it from its work. */
 uint64_t turn_pause_ms(const struct agenda *a)
 {
     const uint64_t usual_ms = min_u64(a->look_ms[0], a->look_ms[1]);

@@ -1,4 +1,4 @@
-/* turn.h - what the phases of the agenda share during one step. */
+/* turn.h - what the phases of the units' state machine share during one step. */
 #ifndef RAFTD_SUPERVISOR_RULES_UNITS_TURN_H
 #define RAFTD_SUPERVISOR_RULES_UNITS_TURN_H
 
@@ -6,9 +6,10 @@
 #include "supervisor/rules/units/agenda.h"
 
 enum {
-    LOOK_MS_MIN = 10, /* between two looks, just after a change */
+    LOOK_MS_MIN = 10, /* between two polls, just after a change */
     LOOK_MS = 1000,
-    ROUNDS_MAX = 16,   /* of looks for new units. A busy socket has new services at each one */
+    /* limit of consecutive polls for new units. A busy socket has new services at each */
+    ROUNDS_MAX = 16,
     SWEEP_MS = 5,      /* between two kills */
     SILENCE_MS = 3000, /* after which systemd counts as not answering, unless it is always slow */
 };
@@ -18,7 +19,7 @@ enum {
 
 struct turn {
     struct agenda *a;
-    struct team *t; /* that of `a` */
+    struct team *t; /* the unit group of `a` */
     mono_ms now;
     const struct agenda_event *in;
     struct agenda_chores *out;
@@ -28,15 +29,18 @@ void turn_do(const struct turn *x, enum chore_type type);
 void turn_act(const struct turn *x, enum chore_type type);
 void turn_pick(const struct turn *x, const struct slot *only);
 void turn_enter(const struct turn *x, enum agenda_phase phase);
-/* The last look no longer counts, and the next one begins when no action runs. */
+/* Discards the result of the last poll of systemd, and schedules the next poll for when no action
+ * runs. */
 void turn_outdate(const struct turn *x);
-uint64_t turn_patience_ms(const struct agenda *a); /* for one look */
-uint64_t turn_pause_ms(const struct agenda *a);    /* between two looks, if nothing happens */
-void turn_hurry(const struct turn *x);             /* the next looks come quickly */
-/* Why systemctl has failed, from the event's text. */
+uint64_t turn_patience_ms(const struct agenda *a); /* the timeout of one poll */
+uint64_t turn_pause_ms(const struct agenda *a);    /* between two polls, if nothing happens */
+void turn_hurry(const struct turn *x);             /* makes the next polls come quickly */
+/* Writes to `why` the reason why `systemctl VERB` has failed, from the output in the current
+ * event. */
 void turn_explain(const struct turn *x, const char *verb, char why[UNIT_WHY_SIZE]);
 
-/* A step makes one report, the last. Only those that say how things are now are repeated. */
+/* Sets the step's report to raftctl, and returns it. It replaces an earlier report of this step. An
+ * unchanged report is sent again only if it says fit, unfit or down. */
 struct agenda_report *turn_report(const struct turn *x, enum agenda_news news, const char *format,
                                   ...) __attribute__((format(printf, 3, 4)));
 bool turn_has(const struct turn *x, enum chore_type type);
@@ -45,14 +49,15 @@ bool turn_has(const struct turn *x, enum chore_type type);
 /* ---- survey.c. The first two return true if nothing is left to do, and may begin an action
  * ---- */
 
-bool survey_seek(const struct turn *x); /* all companions are known */
+bool survey_seek(const struct turn *x); /* finds all companions */
 
-bool survey_tend(const struct turn *x); /* they are known, and have their gates */
+bool survey_tend(const struct turn *x); /* also writes their gates */
 void survey_list_groups(const struct turn *x);
 void survey_take(const struct turn *x, enum chore_type action);
 void survey_renew(const struct turn *x, bool has_reloaded);
 
-/* ---- The phases. `take` gets the end of each other action, and `work` follows each event ---- */
+/* ---- The phases. Each handles the results of its actions, and does its work after each event
+ * ---- */
 
 void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered);
 void stop_take(const struct turn *x, enum chore_type action);
