@@ -7,6 +7,6 @@
 
 extern const struct command command_table[]; /* ends with a row without a name */
 
-run_fn once_run_or_show; /* once.c: the forms of `once` */
+run_fn once_run_or_show; /* once.c: runs the job of `once`, or shows or forgets its last run */
 
 #endif

@@ -8,8 +8,8 @@
 
 enum { COLUMN = 24, WIDTH = 80 };
 
-/* Append text from a column on. Lines are broken between words and continue in the same column. A
- * \n also ends a line. */
+/* Appends a text that starts in `column`, and a newline. Lines are wrapped between words and at
+ * each \n, and continue in the same column. */
 static void put_wrapped(struct buf *out, const char *text, size_t column)
 {
     size_t at = column;
@@ -35,7 +35,8 @@ static void put_wrapped(struct buf *out, const char *text, size_t column)
     buf_put_u8(out, '\n');
 }
 
-/* Completes the entry whose left column is in `out` from `begin` on. */
+/* Appends `help` as the right column of a help entry, whose left column is already in `out` from
+ * the offset `begin` on. */
 static void end_entry(struct buf *out, size_t begin, const char *help)
 {
     const int used = (int)(out->size - begin);
@@ -75,7 +76,8 @@ static void put_globals(struct buf *out)
     }
 }
 
-/* Append an option to the usage line, or to a new line if that would be too long. */
+/* Appends an option to the usage line, and starts a new line if it would be too long. `*line` is
+ * the offset of the current line in `out`. */
 static void put_use(struct buf *out, size_t *line, const char *words)
 {
     if (out->size - *line + 1 + strlen(words) > WIDTH) {
@@ -106,7 +108,7 @@ void help_usage_line(const struct command *command, struct buf *out)
                        ctl_options[*o].name, value ? " " : "", value ? value : "");
         put_use(out, &line, words);
     }
-    if (rest) { /* options have to stand before it */
+    if (rest) { /* options have to come before "-- CMD..." */
         put_use(out, &line, rest);
     }
     buf_put_u8(out, '\n');

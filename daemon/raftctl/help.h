@@ -6,9 +6,10 @@
 
 void help_all(const struct command *table, struct buf *out);
 void help_command(const struct command *command, struct buf *out);
-void help_usage_line(const struct command *command, struct buf *out); /* NULL: of raftctl */
+void help_usage_line(const struct command *command, struct buf *out); /* NULL gives raftctl's own */
 
-/* Print the help of a command (NULL: of raftctl). Returns as ctl_write(). */
+/* Prints the help of a command, or the general help if `command` is NULL. Returns the result of
+ * ctl_write(). */
 int help_print(const struct command *table, const struct command *command, struct ctl_error *e);
 
 run_fn help_run;

@@ -34,7 +34,9 @@ static const char *socket_path(const struct invocation *inv)
     return from_env && from_env[0] ? from_env : CTL_SOCKET_DEFAULT;
 }
 
-/* An argument in the wrong place may have a password, and the message may reach a log. */
+/* Prints the error, with the usage line after a usage error, and returns the exit status. Passwords
+ * are hidden in the message, because a misplaced argument may contain one, and the message may
+ * reach a log. */
 static int fail(const struct ctl *ctl, const struct command *command, char **argv,
                 struct ctl_error *e)
 {
@@ -63,8 +65,8 @@ static void end_by(int number)
     _exit(128 + number);
 }
 
-/* If raftctl is the first process of a container, the kernel ignores signals that have no
- * handler. */
+/* Installs handlers that exit on the usual termination signals if raftctl is PID 1, as in a
+ * container, because the kernel then ignores signals that have no handler. */
 static void end_as_any_process(void)
 {
     static const int ending[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
@@ -89,7 +91,8 @@ static int run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 
 int main(int argc, char **argv)
 {
-    /* The command decides what these signals mean, so they wait until it is known. */
+    /* Block these signals until the command is known, because the command decides what they
+     * mean. */
     const sigset_t stops = ctl_signals((const int[]){SIGHUP, SIGINT, SIGTERM, 0});
     sigset_t mask;
     struct invocation inv;

@@ -3,8 +3,9 @@
 #include "raftctl/top/runs.h"
 #include "supervisor/once.h"
 
-/* NULL: it is correct. A command that an empty variable has removed must not look like a
- * success. */
+/* Returns the usage error in a command line of `once`, or NULL if there is none. Options without a
+ * command are an error, so that a command that was lost through an empty shell variable does not
+ * appear to succeed. */
 static const char *mistake_of(const struct invocation *inv)
 {
     const bool has_command = inv->rest[0] != NULL;
