@@ -1,4 +1,5 @@
-/* answer.h - what the operations of a transaction found. Only the node of the client builds it.
+/* answer.h - the results of a transaction's operations. Only the node that the client is connected
+ * to builds them.
  *
  * Threads: that of the state. Ownership: an answer has references to its keys, so it stays valid
  * when the state changes. */
@@ -7,15 +8,17 @@
 
 #include "core/state/state.h"
 
-/* One for each operation that ran, in order. Those of a nested transaction follow its own. */
+/* The result of one operation. Steps are in the order of execution, and those of a nested
+ * transaction follow its STATE_OP_TXN step. */
 struct answer_step {
     enum state_op_type type;
-    uint32_t depth; /* 1: in the outermost transaction */
+    uint32_t depth; /* nesting depth; 1 in the outermost transaction */
     bool succeeded; /* TXN: its compares held */
     bool more;      /* RANGE: the limit left out keys */
     /* RANGE: keys in the span, whatever limit and filters say. DELETE, REVOKE: deleted keys */
     uint64_t count;
-    uint32_t first, keys; /* for answer_key(). RANGE: what it found. Else: see STATE_PREVIOUS */
+    /* indexes for answer_key(). RANGE: the keys found. Otherwise see STATE_PREVIOUS */
+    uint32_t first, keys;
 };
 
 struct answer_key {
@@ -24,24 +27,27 @@ struct answer_key {
 
 enum { ANSWER_FEW = 2 };
 
-struct state_answer { /* all zeros: empty. After that, it must not be moved */
+struct state_answer { /* all zeros if empty; must not be moved once it has content */
     struct answer_step *steps;
     uint32_t steps_count, steps_capacity;
     struct answer_key *keys;
     uint32_t keys_count, keys_capacity;
-    struct answer_step few_steps[ANSWER_FEW]; /* most answers need no other memory */
+    /* inline storage, so that most answers need no allocation */
+    struct answer_step few_steps[ANSWER_FEW];
     struct answer_key few_keys[ANSWER_FEW];
 };
 
 struct state_kv answer_key(const struct state_answer *a, uint32_t number);
 void answer_add_keys_of(struct state_answer *a, const struct state_answer *other);
 void answer_done(struct state_answer *a);
-void answer_free(struct state_answer *a); /* one from mem_zalloc(), or NULL */
+void answer_free(struct state_answer *a); /* for an answer from mem_zalloc(), or NULL */
 
-/* For this directory. Each does nothing if the answer is NULL. */
+/* These functions build an answer, and are only for this directory. Each does nothing if `a` is
+ * NULL. */
 void answer_add_key(struct state_answer *a, struct kv_item *item);
-void answer_add_step(struct state_answer *a, struct answer_step step); /* after its keys */
-void answer_keep_keys(struct state_answer *a, uint32_t count);         /* drops the later ones */
+/* call it after adding the step's keys */
+void answer_add_step(struct state_answer *a, struct answer_step step);
+void answer_keep_keys(struct state_answer *a, uint32_t count); /* drops all but the first `count` */
 void answer_keep_steps(struct state_answer *a, uint32_t count);
 
 #endif

@@ -8,7 +8,8 @@
 struct audit {
     uint64_t keys, deleted, leases; /* the sums of their hashes */
     uint64_t keys_count;            /* without the internal keys */
-    /* The rows of requests and of the level. Their part of the digest is no sum, but they are few. */
+    /* The rows of requests and of the level. They are kept whole, because their part of the digest
+     * is not a simple sum, and there are only a few. */
     struct kv_map others;
     bool has_invalid_row;
 };

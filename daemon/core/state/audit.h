@@ -1,7 +1,7 @@
-/* audit.h - checks rows against the digest of their state, without the memory for that state.
+/* audit.h - checks rows against the digest of their state, without loading that state into memory.
  *
- * The rows may come in any order, and one that was counted can be taken out again. So a slow reader
- * can follow the checkpoints that change the rows behind it.
+ * The rows may come in any order, and a row that was counted can be subtracted again. So a slow
+ * reader can keep up with checkpoints that change rows which it has already read.
  *
  * Threads: any, one at a time. Ownership: rows are borrowed for the call. */
 #ifndef RAFTD_CORE_STATE_AUDIT_H
@@ -15,13 +15,15 @@ struct audit;
 struct audit *audit_new(void);
 void audit_free(struct audit *a); /* NULL is allowed */
 
-bool audit_has_invalid_row(const struct audit *a); /* state_load_row() would refuse one */
-/* Counts a row. With `is_gone`, takes it out. */
+bool audit_has_invalid_row(const struct audit *a); /* true if state_load_row() would refuse a row */
+/* Adds a row to the audit's sums, or subtracts it if `is_gone` is true. */
 void audit_count(struct audit *a, const void *key, size_t key_size, const void *value,
                  size_t value_size, bool is_gone);
-/* Would state_load_done() accept the counted rows? */
+/* Returns true if the counted rows have this digest at this revision, so that state_load_done()
+ * would accept them. */
 bool audit_matches(const struct audit *a, uint64_t revision, uint64_t digest);
-/* What state_keys() and state_level() would return for the counted rows. */
+/* These two functions return what state_keys() and state_level() would return for the counted
+ * rows. */
 uint64_t audit_keys(const struct audit *a);
 unsigned audit_level(const struct audit *a);
 

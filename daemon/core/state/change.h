@@ -1,4 +1,5 @@
-/* change.h - one change of one key, as the history and its remains keep it.
+/* change.h - one change of one key, as the history (history.h) and its remains (remains.h) store
+ * it.
  *
  * Threads: that of the history. Ownership: a change has a reference to each of its items. Only for
  * this directory. */
@@ -8,17 +9,19 @@
 #include "core/state/kv.h"
 #include "core/state/summary.h"
 
-/* In a revision that was rebuilt from the rows, the earlier versions are not known. Then a put has
- * no `before`, and a delete has one with only the key (version 0). */
+/* One put or delete of a key. In a revision that was rebuilt from the rows, the earlier versions
+ * are not known: a put then has no `before`, and the `before` of a delete has only the key (version
+ * 0). */
 struct change {
     uint64_t revision;
     struct kv_item *before; /* NULL: the key was created */
     struct kv_item *after;  /* NULL: the key was deleted */
 };
 
-const struct kv_item *change_key(const struct change *change); /* an item with its key */
+/* returns an item that has the changed key */
+const struct kv_item *change_key(const struct change *change);
 struct kv_item *change_unknown(const uint8_t *key,
-                               uint16_t key_size); /* a version; one reference */
+                               uint16_t key_size); /* returns a key-only item; one reference */
 void change_summarize(const struct change *change, struct summary *summary);
 void change_done(const struct change *change);
 

@@ -9,7 +9,7 @@
 #include "core/state/txn.h"
 
 enum {
-    STATE_WINDOW_MAX = 4096,        /* open requests per origin */
+    STATE_WINDOW_MAX = 4096,        /* the most open requests of one origin (node) */
     STATE_COMMAND_HEADER_SIZE = 46, /* bytes that the leader adds before the transaction */
 };
 
@@ -33,7 +33,8 @@ struct state_command {
     size_t txn_size;
 };
 void state_command_encode(const struct state_command *c, struct buf *out);
-/* decodes the header only */
+/* Decodes the header of a command entry. `c->txn` points to the transaction, which is not
+ * decoded. */
 int state_command_decode(const void *data, size_t size, struct state_command *c);
 
 #endif

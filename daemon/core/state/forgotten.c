@@ -21,7 +21,8 @@ bool forgotten_is_new(const struct state *s)
     return false;
 }
 
-/* NULL: there is space for another record. */
+/* Returns the oldest record if it has to be deleted to make room for a new one, and otherwise
+ * NULL. */
 static const struct kv_item *find_surplus(const struct state *s)
 {
     const struct kv_item *oldest = NULL;

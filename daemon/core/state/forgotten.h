@@ -1,5 +1,5 @@
-/* forgotten.h - the records of `raftctl forget`. Each is a key of raftd's own (own.h) without a
- * lease. It tells each node's history to drop what it had about the lock before that revision.
+/* forgotten.h - the records of `raftctl forget`. Each is an internal key (own.h) without a lease.
+ * It makes each node drop its history of the lock from before the record's revision.
  *
  * Threads: that of the state. */
 #ifndef RAFTD_CORE_STATE_FORGOTTEN_H
@@ -9,11 +9,13 @@
 
 enum { FORGOTTEN_MAX = 1000 }; /* records; a further one replaces the oldest */
 
-uint64_t forgotten_at(const struct state *s, struct cursor name); /* a revision; 0: it is not */
-bool forgotten_is_new(const struct state *s); /* the newest revision has written a record */
+/* the revision of the lock's record, or 0 */
+uint64_t forgotten_at(const struct state *s, struct cursor name);
+bool forgotten_is_new(const struct state *s); /* true if the newest revision has written a record */
 
-/* Adds up to two operations. They borrow from `memory`, which is empty, and from the state. The
- * name has 1 to STATE_NAME_MAX bytes. */
+/* Adds operations to `txn` that record the lock `name` as forgotten, and delete the oldest record
+ * if there are already FORGOTTEN_MAX. They borrow from `memory`, which must be empty, and from the
+ * state. The name has 1 to STATE_NAME_MAX bytes. */
 void forgotten_put(const struct state *s, struct cursor name, struct buf *memory,
                    struct state_txn *txn);
 

@@ -6,7 +6,8 @@
 
 enum { PREFETCH_AHEAD = 4, UNSELECTED_MAX = 1 << 20 };
 
-/* `after` costs nothing here: it is in the map, or it is the `before` of a later change. */
+/* Returns the bytes that a change counts against the history's limit. `after` is not counted,
+ * because it is in the map, or is the `before` of a later change. */
 static uint64_t change_cost(const struct change *change)
 {
     return STATE_CHANGE_COST + kv_cost(change->before);
@@ -22,7 +23,7 @@ static void drop_first(struct history *h)
 {
     const struct change *change = history_at(h, h->first);
 
-    /* The oldest values have left the processor's cache long ago. */
+    /* Prefetch, because the oldest values left the processor's cache long ago. */
     if (h->end - h->first > PREFETCH_AHEAD) {
         kv_prefetch(history_at(h, h->first + PREFETCH_AHEAD)->before);
         kv_prefetch(history_at(h, h->first + PREFETCH_AHEAD)->after);
@@ -135,17 +136,17 @@ uint64_t history_seek(const struct history *h, uint64_t revision)
 
 /* ---- Selecting the remains ---- */
 
-/* Few watches need a previous value, so it goes before a revision does. */
+/* Few watches need a previous value, so previous values are dropped before whole revisions are. */
 enum { VALUE_WEIGHT = 8 };
 
 struct candidate {
     uint64_t revision;
     uint64_t first;        /* the number of its first change, in the history or in its remains */
-    uint32_t count;        /* 0: it is not there, or has too many changes */
-    uint32_t keys, values; /* bytes: without the previous values, and of these */
+    uint32_t count;        /* its changes; 0 if it is missing or has too many */
+    uint32_t keys, values; /* bytes without the previous values, and bytes of the previous values */
 };
 
-/* NULL after the last one. */
+/* Returns the change with index `number` within the revision `c`, or NULL after its last change. */
 static const struct change *change_of(const struct history *h, const struct candidate *c,
                                       uint32_t number)
 {
@@ -176,7 +177,8 @@ static struct candidate candidate_of(const struct history *h, uint64_t revision)
     return c;
 }
 
-/* How many of its bytes stay, if each revision gets this share. */
+/* Returns how many bytes of the revision `c` are kept if each revision may use `share` bytes: all,
+ * all but the previous values, or none. */
 static uint32_t bytes_kept(const struct candidate *c, uint32_t share)
 {
     return c->keys > share ? 0 : c->keys + (c->values <= share / VALUE_WEIGHT ? c->values : 0);
@@ -209,8 +211,10 @@ static struct kv_item *keep_version(struct kv_item *item, bool is_kept)
                                                   : change_unknown(item->key, item->key_size);
 }
 
-/* A new version costs nothing while the state or the history has it. After that, no watch can use
- * it. The only change of a revision is the one that the summary names, so it needs no search. */
+/* Adds the changes of revision `c` to the remains, with their previous values if `bytes` covers
+ * them. A new version is kept only while the state or the history also has it: until then it costs
+ * no memory, and afterwards no watch can use it. If the revision has only one change, the summary
+ * names that change, so no search is needed. */
 static void keep(struct remains *r, const struct history *h, const struct summary *summary,
                  const struct candidate *c, uint32_t bytes)
 {

@@ -6,7 +6,7 @@
 #include "core/state/stream.h"
 
 struct image {
-    struct kv_item **keys; /* a reference to each from `next` on */
+    struct kv_item **keys; /* holds a reference to each key from `next` on */
     uint64_t next, count;
     struct state_rows rows; /* at first all other rows, then those of the latest key */
     uint32_t rows_read;
@@ -30,7 +30,7 @@ struct image *image_new(const struct state *s, uint64_t *digest)
     return image;
 }
 
-/* Returns the next row; NULL: there is none. */
+/* Returns the next row of the image, or NULL after the last one. */
 static const struct state_row *next_row(struct image *image)
 {
     if (image->rows_read == image->rows.count && image->next < image->count) {

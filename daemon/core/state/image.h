@@ -1,6 +1,6 @@
-/* image.h - the rows of a state at one moment, from memory: for a backup of a node whose files
- * cannot be used. It shares the keys with the state, which may change meanwhile. It has no rows of
- * requests, because a restored cluster forgets them.
+/* image.h - the rows of a state at one moment, read from memory, for a backup of a node whose files
+ * cannot be used. An image shares its keys with the state, which may change meanwhile. It has no
+ * rows of requests, because a restored cluster forgets them.
  *
  * Threads: that of the state. */
 #ifndef RAFTD_CORE_STATE_IMAGE_H
@@ -10,8 +10,10 @@
 
 struct image;
 
-struct image *image_new(const struct state *s, uint64_t *digest); /* that of its rows */
-/* Appends the next rows as in stream.h, about `bytes` of them. False: these were the last. */
+/* `*digest` gets the digest of the image's rows */
+struct image *image_new(const struct state *s, uint64_t *digest);
+/* Appends about `bytes` of the next rows, in the format of stream.h. Returns false if no rows are
+ * left. */
 bool image_read(struct image *image, size_t bytes, struct buf *out);
 void image_free(struct image *image);
 

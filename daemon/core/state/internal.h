@@ -32,14 +32,14 @@ struct state {
     struct watch_set *watches;
     struct run *run;
     bool is_shed;
-    struct kv_item *next_to_shed; /* NULL: all were examined */
+    struct kv_item *next_to_shed; /* NULL once state_shed() has examined all keys */
     struct { /* while rows are loaded: the keys with the highest mod_revision */
         struct kv_item **items;
         uint32_t count, capacity;
     } newest;
 };
 
-/* Appends the rows of the leases, and that of the level. */
+/* Appends the rows of all leases, and the row of the level. */
 void state_lease_rows(const struct state *s, struct state_rows *rows);
 
 struct planned {
@@ -47,12 +47,12 @@ struct planned {
     struct answer_step step;
 };
 
-struct run { /* its arrays are used again for the next transaction */
+struct run { /* a running transaction; its arrays are reused for the next one */
     struct state *state;
     struct state_result *result;
-    struct state_answer *answer; /* NULL: no client of this node wants it */
-    bool is_entry;               /* every node runs it, so it must not read the history */
-    uint32_t examined, passed;   /* passed: not yet counted as examined */
+    struct state_answer *answer; /* NULL if no client of this node wants the answer */
+    bool is_entry; /* a log entry: every node runs it, so it must not read the history */
+    uint32_t examined, passed; /* `passed`: visited keys that are not yet counted as examined */
     struct walk walk;
     struct planned *plan;
     uint32_t plan_count, plan_capacity;
@@ -62,14 +62,16 @@ struct run { /* its arrays are used again for the next transaction */
     uint32_t leases_count, leases_capacity;
 };
 
-/* Returns the code, and puts the number that explains it into the result. */
+/* Refuses the transaction: stores `actual`, the number that explains the refusal, in the result,
+ * and returns `code`. */
 static inline int run_refuse(struct run *r, int code, uint64_t actual)
 {
     r->result->actual = actual;
     return code;
 }
 
-/* Adds to the examined keys. 0, or a refusal. */
+/* Adds `keys` to the transaction's count of examined keys. Returns 0, or -RD_ETOO_LARGE if that
+ * would exceed STATE_EXAMINED_MAX. */
 static inline int run_examine(struct run *r, uint64_t keys)
 {
     if (keys > STATE_EXAMINED_MAX - r->examined) {
@@ -79,14 +81,16 @@ static inline int run_examine(struct run *r, uint64_t keys)
     return 0;
 }
 
-/* plan.c: fills in the plan and result->succeeded. 0, or a refusal. */
+/* plan.c: evaluates the compares of an encoded transaction, lists the operations to run in
+ * `r->plan`, and sets result->succeeded. Returns 0, or the negative code that refuses the
+ * transaction. */
 int plan_make(struct run *r, const void *txn, size_t size);
 
-/* range.c: runs a STATE_OP_RANGE. 0, or a refusal. */
+/* range.c: runs a STATE_OP_RANGE. Returns 0, or the negative code that refuses the transaction. */
 int range_run(struct run *r, const struct state_op *op, struct answer_step *step);
 
-/* run.c: runs the transaction of the command. The caller takes the references in `changes`. After a
- * refusal there are none. */
+/* run.c: runs the command's transaction, and fills in `result`. The caller takes over the
+ * references in `r->changes`, which is empty if the transaction was refused. */
 void run_txn(struct run *r, const struct state_command *c, struct state_result *result,
              struct state_answer *answer);
 void run_free(struct run *r);

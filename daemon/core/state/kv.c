@@ -87,7 +87,8 @@ void state_release(void *held)
     kv_unref(held);
 }
 
-/* The references are no part of what is constant. */
+/* Returns the public view of an item. `record` is not const, because the reference count may change
+ * even in a constant item. */
 struct state_kv kv_view(const struct kv_item *item)
 {
     const union {
@@ -132,7 +133,7 @@ struct sum {
 
 static const struct sum NO_KEYS = {.oldest = UINT64_MAX};
 
-/* Adds the item, and one of its subtrees, which may be NULL. */
+/* Returns `sum` with the item and one of its subtrees added. `tree` may be NULL. */
 static struct sum sum_with(struct sum sum, const struct kv_item *item, const struct kv_item *tree)
 {
     uint64_t oldest = tree && tree->tree_oldest < item->create_revision ? tree->tree_oldest
@@ -247,8 +248,9 @@ struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span)
     return if_in(RB_PREV(kv_tree, , item), span);
 }
 
-/* From the highest item of the span in the tree, one path leads down to each of its edges. What
- * hangs between the paths is in the span. */
+/* Returns the number of keys in a span and their lowest create revision, in O(log n). From the
+ * topmost tree node in the span, one path leads down to each edge of the span, and all subtrees
+ * between the two paths are inside it. */
 static struct sum sum_in(const struct kv_map *m, const struct span *span)
 {
     struct kv_item *top = RB_ROOT(&m->tree);
@@ -287,7 +289,7 @@ uint64_t kv_count_own(const struct kv_map *m, const struct span *span)
     struct span own = span_of_prefix((const uint8_t *)OWN_PREFIX, sizeof OWN_PREFIX - 1, end);
 
     if (span && !span_has(span, own.key, own.key_size)) {
-        return 0; /* no client may begin a span among them */
+        return 0; /* no client's span may begin among the internal keys */
     }
     if (span && !span_has(span, own.end, own.end_size)) {
         own.end = span->end;
@@ -301,7 +303,8 @@ static bool has_created_by(const struct kv_item *tree, uint64_t revision)
     return tree && tree->tree_oldest <= revision;
 }
 
-/* As kv_next(), but it passes each subtree whose keys were all created after the revision. */
+/* Returns the next item like kv_next(), but skips each subtree whose keys were all created after
+ * `revision`. */
 static struct kv_item *next_created_by(struct kv_item *item, uint64_t revision)
 {
     if (has_created_by(RB_RIGHT(item, link), revision)) {
@@ -356,8 +359,8 @@ struct kv_item *kv_next_leased(struct kv_item *item)
     return next && next->lease == item->lease ? next : NULL;
 }
 
-/* Keys and create revisions are equal, so the tree needs no search, no new balance and no new
- * sums. */
+/* Puts `item` in the place of `old` in the tree. Their keys and create revisions are equal, so no
+ * search, rebalancing or new sums are needed. */
 static void take_place(struct kv_tree *tree, const struct kv_item *old, struct kv_item *item)
 {
     struct kv_item *parent = RB_PARENT(old, link);
@@ -395,7 +398,8 @@ static void insert(struct kv_tree *tree, struct kv_item *item)
     sum_up_from(item);
 }
 
-/* If it has two children, the next item moves into its place, and the gap is where that one was. */
+/* Removes an item from the tree, and updates the subtree sums. If the item has two children, its
+ * successor moves into its place, so the update starts where the successor was. */
 static void take_out(struct kv_tree *tree, struct kv_item *item)
 {
     struct kv_item *gap = RB_LEFT(item, link) && RB_RIGHT(item, link) ? kv_next(item) : item;

@@ -1,9 +1,9 @@
 /* kv.h - the ordered map behind the state: keys in byte order, with their values and revisions.
  *
- * It is a red-black tree: a write takes O(log n), and to list k keys takes O(log n + k). To count
- * the keys of a span, or to find its oldest, takes O(log n). A second tree finds the keys of a lease,
- * and line.h the contestants of a name. Each write also updates two sums: the size of the map, which
- * the quota limits, and the digest of all keys. Only for this directory.
+ * It is a red-black tree: a write takes O(log n), and listing k keys takes O(log n + k). Counting
+ * the keys of a span, or finding its oldest key, takes O(log n). A second tree finds the keys of a
+ * lease, and line.h finds the candidates of a lock. Each write also updates two sums: the size of
+ * the map, which the quota limits, and the digest of all keys. Only for this directory.
  *
  * Threads: one map, one thread. Ownership: an item is one version of a key, and never changes. The
  * map, the history and answers share it by counting references. */
@@ -19,20 +19,20 @@ struct kv_item {
     uint64_t lease;         /* 0: none */
     uint64_t hash;          /* its part of the digest */
     RB_ENTRY(kv_item) link; /* close to the key, because a search reads both */
-    uint64_t tree_oldest;   /* of the subtree that begins here: the lowest create revision, */
-    uint32_t tree_count;    /* and the number of keys */
+    uint64_t tree_oldest;   /* the lowest create revision in this item's subtree */
+    uint32_t tree_count;    /* the number of keys in this item's subtree */
     uint32_t refs;
     uint32_t value_size;
     uint16_t key_size;
     uint8_t key[]; /* the value follows it */
 };
 
-uint64_t kv_hash(const struct state_kv *kv);            /* its part of the digest */
-struct kv_item *kv_item_new(const struct state_kv *kv); /* copies; one reference */
+uint64_t kv_hash(const struct state_kv *kv);            /* returns the key's part of the digest */
+struct kv_item *kv_item_new(const struct state_kv *kv); /* copies `kv`; returns one reference */
 struct kv_item *kv_ref(struct kv_item *item);           /* NULL returns NULL */
 void kv_unref(struct kv_item *item);                    /* NULL is allowed */
-void kv_prefetch(const struct kv_item *item); /* kv_unref() follows soon. NULL is allowed */
-bool kv_is_own(const struct kv_item *item);   /* own.h */
+void kv_prefetch(const struct kv_item *item); /* prepares for kv_unref(); NULL is allowed */
+bool kv_is_own(const struct kv_item *item);   /* true for an internal key (own.h) */
 const uint8_t *kv_value(const struct kv_item *item);
 struct state_kv kv_view(const struct kv_item *item);
 uint64_t kv_cost(const struct kv_item *item); /* its part of kv_map.bytes; NULL: 0 */
@@ -50,37 +50,42 @@ struct kv_map {
 };
 
 void kv_map_init(struct kv_map *m);
-void kv_map_done(struct kv_map *m); /* it is empty afterwards */
+void kv_map_done(struct kv_map *m); /* the map is empty afterwards */
 
-/* Each of these returns NULL if there is no such item. */
+/* Returns the item with this key. Like the lookups below, it returns NULL if there is no such
+ * item. */
 struct kv_item *kv_find(const struct kv_map *m, const void *key, size_t key_size);
-/* The first item with this key or a higher one, and the next item in key order. */
+/* kv_lower_bound() returns the first item with this key or a higher one, and kv_next() the next
+ * item in key order. */
 struct kv_item *kv_lower_bound(const struct kv_map *m, const void *key, size_t key_size);
 struct kv_item *kv_next(struct kv_item *item);
-/* The items of a span, and those of a lease, in key order. */
+/* These functions iterate in key order over the items of a span, or of a lease. */
 struct kv_item *kv_first_in(const struct kv_map *m, const struct span *span);
 struct kv_item *kv_next_in(struct kv_item *item, const struct span *span);
 struct kv_item *kv_first_leased(const struct kv_map *m, uint64_t lease);
 struct kv_item *kv_leased_from(const struct kv_map *m, uint64_t lease, const void *key,
                                size_t key_size);
 struct kv_item *kv_next_leased(struct kv_item *item);
-/* The items of a span, backwards. */
+/* These two functions iterate backwards over the items of a span. */
 struct kv_item *kv_last_in(const struct kv_map *m, const struct span *span);
 struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span);
-/* The item of a span that was created first. Among those of one revision, it has the lowest key. */
+/* Returns the item of a span that was created first. Among those of one revision, the lowest key
+ * wins. */
 struct kv_item *kv_oldest_in(const struct kv_map *m, const struct span *span);
 uint64_t kv_count_in(const struct kv_map *m, const struct span *span);
-uint64_t kv_count_own(const struct kv_map *m, const struct span *span); /* own.h. NULL: all */
+/* counts internal keys (own.h); `span` may be NULL */
+uint64_t kv_count_own(const struct kv_map *m, const struct span *span);
 
 /* Replaces one version of a key by another. `old` is NULL for a new key, and `item` is NULL for a
  * deletion. The map takes the caller's reference to `item`, and gives the caller its reference to
  * `old`. */
 void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item);
 
-/* Removes and releases an item that is no contestant, and leaves `count`, `bytes` and `digest` as they are. */
+/* Removes and releases an item without updating `count`, `bytes` and `digest`. The item must not be
+ * a lock candidate's key. */
 void kv_shed(struct kv_map *m, struct kv_item *item);
 
-/* Adds a copy. -RD_ECORRUPT: the key exists already. */
+/* Adds a copy of `kv` to the map. Returns 0, or -RD_ECORRUPT if the key already exists. */
 int kv_restore(struct kv_map *m, const struct state_kv *kv);
 
 #endif

@@ -1,5 +1,5 @@
-/* lease.h - the key leases of the state, by id. They have no time here: the leader measures it
- * (core/node/leases/leases.c). kv.h finds their keys. Only for this directory.
+/* lease.h - the key leases of the state, by id. They have no expiry time here, because the leader
+ * measures that (core/node/leases/leases.c). kv.h finds their keys. Only for this directory.
  *
  * Threads: one set, one thread. Ownership: leases are copied in; results borrow until the next
  * change. */
@@ -17,10 +17,10 @@ struct lease_set { /* all zeros: empty */
     uint64_t digest; /* sum of the leases' hashes */
 };
 
-uint64_t lease_hash(const struct state_lease *lease); /* its part of the digest */
+uint64_t lease_hash(const struct state_lease *lease); /* returns the lease's part of the digest */
 void lease_set_done(struct lease_set *set);
 const struct state_lease *lease_find(const struct lease_set *set, uint64_t id); /* NULL: none */
-/* The first one with this id or a higher one, or NULL. */
+/* Returns the first lease with this id or a higher one, or NULL. */
 const struct state_lease *lease_from(const struct lease_set *set, uint64_t id);
 /* Adds or replaces the lease with this id. A TTL of 0 removes it. */
 void lease_put(struct lease_set *set, struct state_lease lease);

@@ -15,7 +15,7 @@ struct line {
     RB_ENTRY(line) link;
     struct place_tree places; /* never empty */
     uint64_t length;
-    const uint8_t *name; /* in the key of one of its contestants */
+    const uint8_t *name; /* points into the key of one of its candidates */
     size_t name_size;
 };
 
@@ -85,7 +85,7 @@ static struct line *line_of(const struct line_set *set, const struct kv_item *co
     return RB_FIND(line_tree, &tree, &wanted);
 }
 
-/* The contestant has to be in `line`. */
+/* Returns the queue's entry for a candidate, which has to be in that queue. */
 static struct place *place_of(struct line *line, const struct kv_item *contestant)
 {
     rd_assert(line != NULL);

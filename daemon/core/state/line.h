@@ -1,6 +1,6 @@
-/* line.h - the index of contestants: for each name, its keys NAME/LEASE in the order of their
- * creation. It is derived from the keys, so it is neither stored nor part of the digest. Other keys
- * take no memory in it. Only for this directory.
+/* line.h - the index of lock queues: for each lock name, the keys NAME/LEASE of its candidates in
+ * the order of their creation. It is derived from the keys, so it is neither stored nor part of the
+ * digest. Other keys take no memory in it. Only for this directory.
  *
  * Threads: one set, one thread. Ownership: the set borrows the items of a map (kv.h). */
 #ifndef RAFTD_CORE_STATE_LINE_H
@@ -18,21 +18,25 @@ struct line_set { /* all zeros: empty */
     uint64_t count;
 };
 
-struct line_head { /* all zeros: there is no such line */
+struct line_head { /* all zeros if there is no such queue */
     const struct kv_item *first;
     uint64_t length;
 };
 
-uint16_t line_prefix_size(const struct kv_item *item); /* state_contestant_prefix(); NULL: 0 */
+/* state_contestant_prefix() of the item; 0 for NULL */
+uint16_t line_prefix_size(const struct kv_item *item);
 
 void line_set_done(struct line_set *set);
-/* Both ignore NULL, and a key that is no contestant. */
+/* These two functions add a key to its lock's queue, or remove it. They ignore NULL, and a key that
+ * is not a lock candidate's. */
 void line_add(struct line_set *set, const struct kv_item *item);
 void line_remove(struct line_set *set, const struct kv_item *item);
 
-/* The line with this name or, if there is none, with the next higher one. */
+/* Returns the first candidate and the length of the queue with this name or, if there is none, with
+ * the next higher name. */
 struct line_head line_from(const struct line_set *set, const void *name, size_t name_size);
-/* The contestant right before or after this one, which is in the set. NULL: there is none. */
+/* Returns the candidate directly before (`is_ahead`) or after `item` in its queue, or NULL if there
+ * is none. `item` has to be in the set. */
 const struct kv_item *line_neighbour(const struct line_set *set, const struct kv_item *item,
                                      bool is_ahead);
 

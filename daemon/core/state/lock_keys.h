@@ -7,17 +7,19 @@
 
 enum lock_key { LOCK_KEY_PAUSE, LOCK_KEY_FORGOTTEN, LOCK_KEY_RUN };
 
-/* The key. It borrows from `memory`, which is empty. */
+/* Builds the internal key of this kind for the lock `name`, and returns it as a span. The span
+ * borrows from `memory`, which must be empty. */
 struct span lock_key_build(enum lock_key kind, struct cursor name, struct buf *memory);
-/* The name in the item's key. Empty: the key is not of this kind. */
+/* Returns the lock name in the item's key, or an empty cursor if the key is not of this kind. */
 struct cursor lock_key_name(enum lock_key kind, const struct kv_item *item);
 
-/* These return NULL if there is none. The second lists all by name, and begins after NULL. */
+/* lock_key_find() returns the key of this kind for one lock. lock_key_next() iterates over all keys
+ * of the kind by name, starting with `after` NULL. Both return NULL if there is none. */
 const struct kv_item *lock_key_find(const struct state *s, enum lock_key kind, struct cursor name);
 struct kv_item *lock_key_next(const struct state *s, enum lock_key kind, struct kv_item *after);
 
-/* Adds a put or a delete that applies only if the key still has this revision. `memory` has the
- * key, and then the value. The transaction borrows from it. */
+/* Adds a put or a delete to `txn`, with a compare so that it applies only if the key still has this
+ * revision. `memory` has the key followed by the value, and the transaction borrows from it. */
 void lock_key_change(const struct buf *memory, uint16_t key_size, uint64_t revision,
                      enum state_op_type type, struct state_txn *txn);
 

@@ -13,8 +13,9 @@
 
 static const char prefix[] = OWN_PREFIX "note-";
 
-/* Without a name or a lease, it is the beginning of such keys. It does not end with the id, which
- * would make it a contestant. */
+/* Appends the key of a status record, or a prefix of such keys if the name is empty or the lease is
+ * 0. The key does not end with the lease id, so that it cannot be taken for a lock candidate's
+ * key. */
 static void put_key(struct cursor name, uint64_t lease, struct buf *out)
 {
     buf_put(out, prefix, sizeof prefix - 1);
@@ -137,7 +138,8 @@ void notes_put(const struct state *s, const struct note *n, struct buf *memory,
 
 /* ---- Comparing ---- */
 
-/* The addresses come first, and in any order. */
+/* Returns the end of `parts` that lists the units. It skips the addresses, which come first and in
+ * any order. */
 static struct cursor units_among(struct cursor parts)
 {
     static const char unit[] = "unit=";
@@ -149,8 +151,8 @@ static struct cursor units_among(struct cursor parts)
     return parts;
 }
 
-/* The hash does not cover the order of the units, so the parts are compared for that. They may be
- * cut, or missing. */
+/* The hash does not cover the order of the units, so `parts` is compared too. That text may be
+ * truncated or missing. */
 bool notes_are_alike(const struct note *a, const struct note *b)
 {
     const struct cursor x = units_among(a->parts), y = units_among(b->parts);

@@ -20,11 +20,12 @@ uint32_t own_cut(const struct span *span, struct span parts[2])
     return span_has(span, after, size) ? 2 : 1;
 }
 
-/* ---- Marks. That of the member has: u32 member, u8 flags, the key of the contestant ---- */
+/* ---- Flags. The value of OWN_MEMBER is: u32 member, u8 flags, the candidate's key ---- */
 
 enum { YIELDS = 1, UNFIT = 2, AWARE = 4, PAUSABLE = 8, MEMBER_HEAD = 5 };
 
-/* The key does not end with the id, which would make it a contestant. */
+/* Returns the internal key of one of a lease's flags. The key does not end with the lease id, so
+ * that it cannot be taken for a lock candidate's key. */
 static struct own_key mark_key(enum own_mark mark, uint64_t lease)
 {
     struct own_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};

@@ -1,7 +1,7 @@
-/* permit.h - the key that names the one member that is in maintenance.
+/* permit.h - the maintenance permit: the key that names the one member that is in maintenance.
  *
- * It is an ordinary key without a lease, which raftctl writes.
- * Its name has no slash, so it is in the line of no lock.
+ * It is an ordinary key without a lease, which raftctl writes. Its name has no slash, so it cannot
+ * be in the queue of a lock.
  *
  * Threads: that of the state. */
 #ifndef RAFTD_CORE_STATE_PERMIT_H
@@ -15,25 +15,27 @@
 
 struct permit {
     uint32_t member;
-    char store[UUID_TEXT_SIZE]; /* tells this member from another one that has its id */
+    char store[UUID_TEXT_SIZE]; /* distinguishes the member from another with the same id */
     uint64_t since_ms;          /* by the wall clock of its host */
 };
 
 void permit_encode(const struct permit *p, struct buf *out);
-/* False: the value is no permit. More words after those that it knows are ignored. */
+/* Parses the value of the permit key. Returns false if it is not a valid permit. Unknown words at
+ * the end are ignored. */
 bool permit_decode(const void *value, size_t size, struct permit *out);
 bool permit_find(const struct state *s, struct permit *out);
 
-/* Does the permit name this member? If it names none, it is void. `store` is NULL if the membership
- * has none for it. */
+/* Returns true if the permit names this member and store. `store` is NULL if the membership has no
+ * store id for the member. A permit that names no current member is void. */
 bool permit_names(const struct permit *p, uint64_t member, const char *store);
 uint64_t permit_age_ms(const struct permit *p, uint64_t now_ms);
 
-/* As own_cut(), so that the delete of a range spares the permit. A span that begins with its key
- * names it, and is not cut. */
+/* Splits a span into its parts below and above the permit key, so that deleting a range spares the
+ * permit. Returns the number of parts, or 0 if the span needs no split. A span that begins with the
+ * permit key means to include it, and is not split. */
 uint32_t permit_cut(const struct span *span, struct span parts[2]);
 
-/* For `restore` and `recover`. `rows` may be NULL. */
+/* Deletes the permit without a log entry, for `restore` and `recover`. `rows` may be NULL. */
 void permit_drop(struct state *s, struct state_rows *rows);
 
 #endif

@@ -12,7 +12,8 @@ static bool relation_holds(enum state_relation relation, int order)
     return holds[relation];
 }
 
-/* `item` is NULL for a missing key. `actual` is set to the number that was found. */
+/* Returns true if the compare holds for one key. `item` is NULL for a missing key. `*actual` gets
+ * the number that was found. */
 static bool holds_for(const struct state *s, const struct state_compare *c,
                       const struct kv_item *item, uint64_t *actual)
 {
@@ -32,7 +33,8 @@ static bool holds_for(const struct state *s, const struct state_compare *c,
     return relation_holds(c->relation, TREE_ORDER((int64_t)*actual, (int64_t)c->number));
 }
 
-/* 0: it holds. -RD_ECONFLICT or -RD_ESTALE_FENCE: it does not. Or -RD_ETOO_LARGE. */
+/* Evaluates one compare over its span. Returns 0 if it holds, -RD_ECONFLICT or -RD_ESTALE_FENCE if
+ * it does not, or -RD_ETOO_LARGE if a limit is exceeded. */
 static int compare(struct run *r, const struct state_compare *c, uint64_t *actual)
 {
     const struct span span = SPAN_OF(c);
@@ -53,7 +55,9 @@ static int compare(struct run *r, const struct state_compare *c, uint64_t *actua
     return code;
 }
 
-/* Continues the walk with the branch that the compares choose. */
+/* Evaluates the compares of a transaction into `*succeeded`, and continues the walk with the branch
+ * that they select. Returns 0, or a negative code if a limit is exceeded, or if the outermost
+ * transaction fails and has no else branch. */
 static int choose(struct run *r, const struct state_txn *txn, bool *succeeded)
 {
     uint64_t actual = 0;
@@ -77,7 +81,8 @@ static int enter(struct run *r, const void *data, size_t size, bool *succeeded)
     return walk_enter(&r->walk, data, size, &txn) ? -RD_EINVALID : choose(r, txn, succeeded);
 }
 
-/* An entry of version 1 has one level, so the walk checks all of it. */
+/* Validates the whole transaction, and enters its outermost level. An entry of version 1 cannot be
+ * nested, so entering it already validates all of it. */
 static int enter_outermost(struct run *r, const void *txn, size_t size)
 {
     struct state_survey survey;

@@ -10,9 +10,10 @@
 #include "base/minmax.h"
 #include "core/state/internal.h"
 
-enum { PREFETCH_AHEAD = 8 }; /* changes; their keys are all over the memory */
+enum { PREFETCH_AHEAD = 8 }; /* changes to prefetch, because their keys are scattered in memory */
 
-/* For a read without an entry. 0, or a refusal. */
+/* Counts keys that a read without a log entry visits but does not return; STATE_EXAMINED_PASSED of
+ * them count as one examined key. Returns 0 or -RD_ETOO_LARGE. */
 static int pass(struct run *r, uint32_t keys)
 {
     uint32_t all = r->passed + (r->is_entry ? 0 : keys);
@@ -40,7 +41,7 @@ static bool is_before(const struct state_op *op, const struct kv_item *a, const 
     return descends ? order > 0 : order < 0;
 }
 
-/* Puts `key` at `at` or below it, in a heap whose root sorts last. */
+/* Sifts `key` down from the index `at`, in a heap whose root is the key that sorts last. */
 static void sift(const struct state_op *op, struct answer_key *heap, uint32_t count, uint32_t at,
                  struct answer_key key)
 {
@@ -55,7 +56,8 @@ static void sift(const struct state_op *op, struct answer_key *heap, uint32_t co
 }
 
 /* Moves the `wanted` keys that sort first to the front, in order. This takes O(count log wanted),
- * and allocates nothing, unlike qsort(). 0, or a refusal. */
+ * and allocates nothing, unlike qsort(). Returns 0, or -RD_ETOO_LARGE if too many keys were
+ * examined. */
 static int sort_first(struct run *r, const struct state_op *op, struct answer_key *keys,
                       uint32_t count, uint32_t wanted)
 {
@@ -113,7 +115,8 @@ static int consider(struct run *r, const struct state_op *op, struct kv_item *it
     return code ? code : pass(r, !is_chosen);
 }
 
-/* Also takes the change out of the count. */
+/* For a read at an earlier revision: offers the version that this later change has replaced to the
+ * result, and undoes the change's effect on `step->count`. */
 static int consider_replaced(struct run *r, const struct state_op *op, const struct span *page,
                              const struct change *change, struct answer_step *step)
 {
@@ -131,7 +134,8 @@ static int consider_replaced(struct run *r, const struct state_op *op, const str
     return existed ? consider(r, op, change->before, step, 1) : 0;
 }
 
-/* Later changes are in the history, or this transaction has made them. */
+/* For a read at an earlier revision: finds the versions that later changes have replaced, in the
+ * history or in this transaction. Returns 0, -RD_EFUTURE, -RD_ECOMPACTED or -RD_ETOO_LARGE. */
 static int find_replaced(struct run *r, const struct state_op *op, const struct span *page,
                          struct answer_step *step)
 {
@@ -173,8 +177,9 @@ static bool wants_only_oldest(const struct state_op *op)
            !has_filters(q);
 }
 
-/* The part of the span that has all keys which a read at an earlier revision may return. It ends
- * after one key more than the limit, counting those that existed then and still do. */
+/* Returns the part of the span that has all keys which a limited read at an earlier revision may
+ * return. It ends after one key more than the limit, counting the keys that existed then and still
+ * do. */
 static struct span page_of(const struct run *r, const struct state_op *op)
 {
     const struct state_query *q = &op->query;
@@ -193,7 +198,8 @@ static struct span page_of(const struct run *r, const struct state_op *op)
     return item ? (struct span){page.key, item->key, page.key_size, item->key_size} : page;
 }
 
-/* In the order of keys, one key beyond the limit shows that there are more. */
+/* Adds the matching keys of the current map to the answer. When sorting by key, it stops one key
+ * beyond the limit, which shows that there are more. */
 static int find_present(struct run *r, const struct state_op *op, const struct span *page,
                         const struct answer_step *step)
 {
@@ -219,7 +225,8 @@ static int find_present(struct run *r, const struct state_op *op, const struct s
     return code;
 }
 
-/* The most frequent read needs only one search. */
+/* Reads a single key at the current revision. This is the most frequent read, and needs only one
+ * search. */
 static int find_one(struct run *r, const struct state_op *op, struct answer_step *step)
 {
     struct kv_item *item = kv_find(&r->state->map, op->key, op->key_size);

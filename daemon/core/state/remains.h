@@ -19,14 +19,16 @@ enum {
 };
 
 struct remains {
-    struct change *changes; /* from the oldest one on */
+    struct change *changes; /* oldest first */
     uint32_t count, capacity;
 };
 
 void remains_done(struct remains *r);
-void remains_cut(struct remains *r, uint64_t revision);           /* drops it, and all later ones */
-void remains_add(struct remains *r, const struct change *change); /* takes its references */
-/* The changes of a revision have the numbers from this one to that of the next revision. */
+void remains_cut(struct remains *r, uint64_t revision); /* drops this revision and all later ones */
+/* takes over the change's references */
+void remains_add(struct remains *r, const struct change *change);
+/* Returns the index in `r->changes` of the first change with this revision or a later one, or
+ * `r->count` if there is none. */
 uint32_t remains_seek(const struct remains *r, uint64_t revision);
 
 #endif

@@ -36,17 +36,21 @@ enum row_kind {
 void rows_put_key(struct state_rows *rows, const struct kv_item *item);
 void rows_delete_key(struct state_rows *rows, const void *key, uint16_t key_size);
 void rows_put_level(struct state_rows *rows, unsigned level);
-void rows_set_lease(struct state_rows *rows, const struct state_lease *lease); /* TTL 0: deletes */
+/* a TTL of 0 deletes the row */
+void rows_set_lease(struct state_rows *rows, const struct state_lease *lease);
 /* Puts or deletes the 'd' rows of all keys in `names`. */
 void rows_set_deleted(struct state_rows *rows, const struct kv_map *names, bool put);
-/* `floor` is that of the origin's window after the request. */
+/* Appends the row that remembers a request's result. `floor` is the floor of the origin's window
+ * after the request. */
 void rows_put_request(struct state_rows *rows, const struct request_id *id, uint64_t floor,
                       const struct state_result *result);
 
-/* Deletes all rows that this origin can have, also those of earlier requests. */
+/* Appends deletes for all request rows that this node can have, including those of earlier
+ * requests. */
 void rows_delete_requests(struct state_rows *rows, uint32_t node);
 
-/* Decode a row of that kind. The results borrow from it. -RD_ECORRUPT: not such a row. */
+/* Each of these functions decodes a row of its kind, and returns 0, or -RD_ECORRUPT if it is not
+ * such a row. The results borrow from the row. */
 int rows_parse_key(const void *key, size_t key_size, const void *value, size_t value_size,
                    struct state_kv *out);
 int rows_parse_deleted(const void *key, size_t key_size, const void *value, size_t value_size,

@@ -42,7 +42,7 @@ static void undo(struct run *r)
     }
 }
 
-/* ---- Operations: each returns 0 or a refusal ---- */
+/* ---- Operations: each returns 0, or the negative code that refuses the transaction ---- */
 
 static int run_put(struct run *r, const struct state_op *op, struct answer_step *step)
 {
@@ -141,7 +141,9 @@ static operation *const operations[] = {
 
 /* ---- The transaction ---- */
 
-/* A transaction that does not make the state larger is allowed even above the quota. */
+/* Runs the planned operations, and then checks the quota. Returns 0, or the negative code that
+ * refuses the transaction. A transaction that does not make the state larger is allowed even above
+ * the quota. */
 static int run_plan(struct run *r, uint64_t quota)
 {
     uint64_t before = state_bytes(r->state);

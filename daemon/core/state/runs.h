@@ -1,8 +1,8 @@
-/* runs.h - the record of a job's last run, for `raftctl once`. It is a key of raftd's own (own.h)
+/* runs.h - the record of a job's last run, for `raftctl once`. It is an internal key (own.h)
  * without a lease, and has the name of the job's lock.
  *
- * Names have 1 to STATE_NAME_MAX bytes. Threads: that of the state. Ownership: a record that was read
- * borrows from the state until its next change. */
+ * Names have 1 to STATE_NAME_MAX bytes. Threads: that of the state. Ownership: a record that was
+ * read borrows from the state until its next change. */
 #ifndef RAFTD_CORE_STATE_RUNS_H
 #define RAFTD_CORE_STATE_RUNS_H
 
@@ -12,7 +12,7 @@ enum { RUNS_HOST_MAX = 255 }; /* bytes. A longer name is cut */
 
 enum run_phase { /* the numbers are stored */
                  RUN_BEGUN =
-                     1, /* it runs while its fence holds the lock. After that its end is not known */
+                     1, /* running while the lock has its `fence`; later the outcome is unknown */
                  RUN_ENDED = 2,
                  RUN_NOT_STARTED = 3,
 };
@@ -42,13 +42,14 @@ struct run_record {
     uint32_t earlier_failures;   /* runs between that success and this run */
 };
 
-/* Without a record, only the name is set, and borrows `name`. */
+/* Returns the record of the job's last run. If there is none, only the name is set, and it borrows
+ * `name`. */
 struct run_record runs_find(const struct state *s, const void *name, size_t name_size);
 /* Calls cb for each record, in the order of the names, until it returns false. */
 void runs_each(const struct state *s, bool (*cb)(void *arg, const struct run_record *r), void *arg);
 
-/* A transaction with the compares of `txn` that stores or deletes the record, unless the key has changed
- * since its `revision`. The caller gets one reference. */
+/* Adds a put or delete of the record to `txn`, which applies only if the key still has
+ * `r->revision`. Returns the encoded transaction, with one reference for the caller. */
 struct blob *runs_txn(const struct run_record *r, enum state_op_type type, struct state_txn *txn);
 
 #endif

@@ -12,7 +12,8 @@ static_assert((int)SAVED_REMAINS_MAX == (int)REMAINS_BYTES_MAX,
 
 static const struct saved_owner NO_OWNER;
 
-static const uint32_t SUMMARY_MARK = UINT32_MAX; /* in the place of a number of changes */
+/* written in place of a revision's number of changes */
+static const uint32_t SUMMARY_MARK = UINT32_MAX;
 
 /* ---- Writing ---- */
 
@@ -49,7 +50,8 @@ static void put_change(struct buf *out, const struct change *change)
     }
 }
 
-/* Its changes end before the number `*end`, which moves to their beginning. False: no room. */
+/* Writes one revision, whose changes end before the change number `*end`, and moves `*end` to its
+ * first change. Returns false if the revision does not fit into `size_max`. */
 static bool put_revision(struct writer *w, const struct history *h, uint64_t revision,
                          uint64_t *end, size_t size_max)
 {
@@ -94,7 +96,7 @@ static void put_remains(struct writer *w, const struct history *h, const struct 
     remains_done(&r);
 }
 
-/* What is known of the changes before this revision. */
+/* Writes the summary and the remains of the changes before the revision `oldest`. */
 static void put_rest(struct writer *w, const struct history *h, uint64_t oldest)
 {
     struct summary summary = summary_copy(&h->dropped);
@@ -121,7 +123,8 @@ static struct writer put_head(const struct state *s, const struct saved_owner *o
     return w;
 }
 
-/* Returns the oldest revision that has fitted. */
+/* Writes revisions from the newest back to `oldest`, as far as they fit into `size_max`. Returns
+ * the oldest revision that was written. */
 static uint64_t put_revisions(struct writer *w, const struct history *h, uint64_t oldest,
                               size_t size_max)
 {
@@ -164,8 +167,8 @@ struct reader {
     struct kv_map replaced; /* the earliest version of each key that was read so far */
     struct change *changes; /* from the newest one back */
     uint32_t count, capacity;
-    struct summary summary; /* since 0: none was read */
-    bool is_at_remains;     /* all before them was whole */
+    struct summary summary; /* its `since` is 0 if none was read */
+    bool is_at_remains;     /* everything before the remains was read intact */
 };
 
 static bool is_sealed(struct reader *r)
@@ -189,8 +192,9 @@ static struct kv_item *take_version(struct cursor *in, struct state_kv *kv)
     return in->bad ? NULL : kv_item_new(kv);
 }
 
-/* The version that the change made is the one that the next change of its key replaced, or else
- * that of the state. The remains may lack that next change. Takes `before`. */
+/* Adds a decoded change to the reader's list, and takes over `before`. The version that the change
+ * wrote is the one that the key's next change replaced, or else the one in the state. In the
+ * remains that next change may be missing, and the version is then unknown. */
 static void keep_change(struct reader *r, const struct state_kv *key, struct kv_item *before,
                         const uint64_t *after_hash)
 {
@@ -242,7 +246,8 @@ static void take_summary(struct reader *r)
     }
 }
 
-/* False: it is not whole, and none of its changes is kept. Or the summary is in its place. */
+/* Reads one revision. Returns false, and keeps none of its changes, if it is damaged. Also returns
+ * false if the summary comes instead, which is then read. */
 static bool take_revision(struct reader *r)
 {
     uint32_t kept = r->count, left = cursor_u32(&r->in);
@@ -280,7 +285,8 @@ static const char *take_head(struct reader *r, const struct saved_owner *owner, 
     return r->revision < r->state->revision ? "it is older than the state" : NULL;
 }
 
-/* False: it has used up the bytes, and there may be more revisions. */
+/* Reads revisions from about `bytes` of input. Returns true if all are read, or false if there may
+ * be more. */
 static bool take_revisions(struct reader *r, size_t bytes)
 {
     for (const size_t left = r->in.left; left - r->in.left < bytes; r->revision--) {
@@ -301,14 +307,16 @@ static const char *check_revisions(const struct reader *r)
     return r->digest == r->state->map.digest ? NULL : "it belongs to other keys than the state has";
 }
 
-/* For bytes that have lost their own summary. */
+/* Returns a summary of the changes before `oldest`, for saved bytes whose own summary is missing or
+ * damaged. */
 static struct summary summary_of_rest(const struct history *h, uint64_t oldest)
 {
     return h->dropped.since < oldest ? summary_copy(&h->dropped)
                                      : (struct summary){.since = oldest};
 }
 
-/* The remains of the checkpoint stay, for bytes that have lost their own. */
+/* Resets the state's history to begin with the oldest revision that was read. The checkpoint's
+ * remains are kept, in case the saved bytes have lost theirs. */
 static void begin_history(struct state *s, const struct reader *r, uint64_t compacted)
 {
     struct history *h = s->history;
@@ -322,10 +330,11 @@ static void begin_history(struct state *s, const struct reader *r, uint64_t comp
     h->compacted = compacted;
 }
 
-/* False: there are more. */
+/* Moves decoded changes into the state's history, oldest first, up to the equivalent of `bytes`.
+ * Returns true if none is left. */
 static bool use_changes(struct state *s, struct reader *r, size_t bytes)
 {
-    enum { CHANGE_BYTES = 16 }; /* about those of the smallest one */
+    enum { CHANGE_BYTES = 16 }; /* about the encoded size of the smallest change */
 
     for (size_t used = 0; r->count > 0 && used < bytes; used += CHANGE_BYTES) {
         history_add(s->history, &r->changes[--r->count]);
@@ -359,8 +368,8 @@ struct saved_taking {
     /* The bytes are known to be from this state or a later one. Then their remains are true even if they
      * lack the revision of the state. */
     bool is_related;
-    bool has_revisions; /* all of them were read */
-    const char *why;    /* they cannot be used */
+    bool has_revisions; /* all revisions have been read */
+    const char *why;    /* why the bytes cannot be used; NULL if they can */
 };
 
 static struct saved_taking *begin_taking(struct state *s, const struct saved_owner *owner,
@@ -428,9 +437,11 @@ const char *saved_load(struct state *s, const struct saved_owner *owner, const v
     return take_at_once(begin_taking(s, owner, cursor_over(data, size), false));
 }
 
-/* ---- Beside the rows ---- */
+/* ---- In checkpoints and snapshots ---- */
 
-/* The summary alone, and the head. A compaction concerns only this process and its clean stop. */
+/* Writes the beginning of the history in a checkpoint or a snapshot: the summary of earlier
+ * revisions, and the head. The head records no compaction, because that concerns only this process
+ * and its clean stop. */
 static struct writer begin_beside_rows(const struct state *s, struct buf *out)
 {
     struct writer w = {.out = out, .sealed = out->size};

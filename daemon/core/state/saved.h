@@ -34,33 +34,38 @@ struct saved_owner {
     struct uuid cluster, store;
 };
 
-/* Bytes. The last one is for the revision in a checkpoint. */
+/* Limits in bytes. SAVED_NEWEST_MAX is for the one revision in a checkpoint. */
 enum { SAVED_SUMMARY_MAX = 64 << 10, SAVED_REMAINS_MAX = 128 << 10, SAVED_NEWEST_MAX = 128 << 10 };
 
-/* Fills an empty buffer with as many revisions as fit into `size_max`. It stays empty if none does.
- * The summary and the remains come on top of that size. */
+/* Encodes the history into the empty `out`, with as many of the newest revisions as fit into
+ * `size_max`. The summary and the remains come on top of that size. `out` stays empty if no
+ * revision fits. */
 void saved_encode(const struct state *s, const struct saved_owner *owner, size_t size_max,
                   struct buf *out);
 
-/* For a state that was just loaded from rows, and has no watches. Revisions after that of the state
- * are left out, because the log has them. The limit of the history is not applied.
- * Returns NULL, or why the bytes do not fit; then nothing has changed. */
+/* Restores the history from the bytes of saved_encode(), into a state that was just loaded from
+ * rows and has no watches. Revisions after that of the state are left out, because the log has
+ * them. The size limit of the history is not applied. Returns NULL, or the reason why the bytes do
+ * not fit the state, in which case nothing has changed. */
 const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
                        size_t size);
 
-/* Both fill an empty buffer, except at level 1. */
+/* These two functions encode the part of the history that goes with a checkpoint or a snapshot into
+ * the empty `out`. At level 1, `out` stays empty. */
 void saved_for_checkpoint(const struct state *s, struct buf *out);
 void saved_for_snapshot(const struct state *s, size_t size_max,
-                        struct buf *out); /* 1 MiB or more */
-/* Reads either into a state that was just loaded, before saved_load(). It takes only the bytes of that
- * state, or with `may_be_later` those of a later state of the cluster. */
+                        struct buf *out); /* `size_max` is at least 1 MiB */
+/* Restores the history from the bytes of saved_for_checkpoint() or saved_for_snapshot(), into a
+ * state that was just loaded. Call it before saved_load(). The bytes are ignored unless they belong
+ * to this state or, with `may_be_later`, to a later state of the cluster. */
 void saved_take(struct state *s, const void *data, size_t size, bool may_be_later);
-/* The same in steps, for a state that nobody uses meanwhile. The bytes are borrowed until the end. NULL:
- * nothing is left to do. */
+/* Starts saved_take() as a job that runs in steps. The state must not be used meanwhile, and the
+ * bytes are borrowed until the end. Returns NULL if there is nothing to do. */
 struct saved_taking *saved_take_begin(struct state *s, const void *data, size_t size,
                                       bool may_be_later);
-/* Works through about that many bytes. True: it has ended. */
+/* Continues restoring the history, for about `bytes` of input. Returns true when the job has
+ * finished. */
 bool saved_take_step(struct saved_taking *t, size_t bytes);
-void saved_take_free(struct saved_taking *t); /* also before the end; NULL is allowed */
+void saved_take_free(struct saved_taking *t); /* may be called before the end; NULL is allowed */
 
 #endif

@@ -7,7 +7,7 @@
 
 enum {
     STATE_KEY_MAX = 4096,              /* bytes; at least 1 */
-    STATE_SHORT_KEY_MAX = 480,         /* below level 3, and for the key of a contestant */
+    STATE_SHORT_KEY_MAX = 480,         /* the limit below level 3, and for a lock candidate's key */
     STATE_END_MAX = STATE_KEY_MAX + 1, /* so that a span can end right after the longest key */
 };
 
@@ -21,11 +21,13 @@ struct span {
 /* The span of a compare or an operation. */
 #define SPAN_OF(x) ((struct span){(x)->key, (x)->end, (x)->key_size, (x)->end_size})
 
-/* Compares bytes: negative, 0 or positive. Empty ones may be NULL. */
+/* Compares two byte strings in key order, and returns a negative number, 0 or a positive number. An
+ * empty string may be NULL. */
 int span_order(const void *a, size_t a_size, const void *b, size_t b_size);
 bool span_is_endless(const struct span *span);
 bool span_has(const struct span *span, const void *key, size_t key_size);
-/* All keys that begin with the prefix, which may be empty. The span also borrows `end`. */
+/* Returns the span of all keys that begin with `prefix`, which may be empty. `end` is storage for
+ * the span's end; the span borrows it and `prefix`. */
 struct span span_of_prefix(const uint8_t *prefix, uint16_t size, uint8_t end[STATE_KEY_MAX]);
 
 #endif

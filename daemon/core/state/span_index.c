@@ -40,7 +40,8 @@ static struct span_list *list_of(struct span_index *index, const struct span *sp
     return span->end_size ? &index->ranges : &index->keys;
 }
 
-/* Single keys are sorted by a hash, so a search need not fetch the spans from all over the heap. */
+/* Returns the index row for a span. Single keys are sorted by a hash, so that a search need not
+ * fetch the spans from all over the heap. */
 static struct span_row row_of(struct span *span)
 {
     return (struct span_row){
@@ -53,7 +54,8 @@ static int row_order(const struct span_row *a, const struct span_row *b)
                               : (a->hash > b->hash) - (a->hash < b->hash);
 }
 
-/* Hashes are spread evenly, so two estimates come within a few rows of the right one. */
+/* Estimates the position of a hash in the list by interpolation. Hashes are spread evenly, so two
+ * rounds come within a few rows of the right one. */
 static uint32_t estimate(const struct span_list *list, uint32_t hash)
 {
     const int64_t hashes = INT64_C(1) << 32, count = list->count;
@@ -63,7 +65,9 @@ static uint32_t estimate(const struct span_list *list, uint32_t hash)
     return (uint32_t)(at < 0 ? 0 : at < count ? at : count);
 }
 
-/* Every put searches here. A binary search would miss the cache in most of its steps. */
+/* Returns the number of the last single-key row that does not sort after `wanted`, or 0. It scans
+ * from an estimate, because every put searches here, and a binary search would miss the cache in
+ * most of its steps. */
 static uint32_t last_key_up_to(const struct span_list *list, struct span_row wanted)
 {
     uint32_t at = list->count ? estimate(list, wanted.hash) : 0;
@@ -77,7 +81,8 @@ static uint32_t last_key_up_to(const struct span_list *list, struct span_row wan
     return at;
 }
 
-/* The last row that does not sort after the wanted one. */
+/* Returns the number, counted from 1, of the last row that does not sort after `wanted`, or 0 if
+ * there is none. */
 static uint32_t last_up_to(const struct span_list *list, struct span_row wanted)
 {
     uint32_t low = 0, high = list->count;

@@ -10,7 +10,7 @@
 struct span_list { /* ranges are sorted by key, then by end */
     struct span_row *rows;
     uint32_t count, capacity;
-    uint32_t linked; /* so many rows at the beginning have a correct `wider` */
+    uint32_t linked; /* the number of rows at the beginning whose `wider` is up to date */
 };
 
 struct span_index { /* all zeros: empty */
@@ -18,9 +18,10 @@ struct span_index { /* all zeros: empty */
 };
 
 void span_index_done(struct span_index *index);
-/* The equal span in the index, or NULL. */
+/* Returns the span in the index that equals `span`, or NULL. */
 struct span *span_index_find(struct span_index *index, struct span span);
-void span_index_add(struct span_index *index, struct span *span); /* no equal one is in it */
+/* the index must have no equal span */
+void span_index_add(struct span_index *index, struct span *span);
 void span_index_remove(struct span_index *index, struct span *span);
 
 /* Calls cb for each span that contains the key. cb must not change the index. */

@@ -64,7 +64,8 @@ void state_succeed(struct state *s, struct state *old)
     s->watches = old->watches;
     old->watches = unused;
     s->history_bytes_max = old->history_bytes_max;
-    if (s->history->newest == old->history->newest && !old->is_shed) { /* it lacks nothing */
+    /* the old history is complete */
+    if (s->history->newest == old->history->newest && !old->is_shed) {
         s->history = old->history;
         old->history = rebuilt;
     } else {
@@ -141,7 +142,7 @@ static void note_deleted(struct state *s, struct state_rows *rows)
     for (uint32_t i = 0; i < s->run->changes_count; i++) {
         const struct change *change = &s->run->changes[i];
 
-        if (!change->after) { /* a key that was deleted twice is noted once */
+        if (!change->after) { /* a key that was deleted twice is recorded once */
             (void)kv_restore(&s->deleted, &(struct state_kv){.key = change->before->key,
                                                              .key_size = change->before->key_size});
         }
@@ -184,8 +185,9 @@ static void txn_apply(struct state *s, const struct state_command *c, struct sta
     r->revision = s->revision;
 }
 
-/* Level 2 begins with a revision that changes no key. The history cannot begin with the revision
- * before it, because level 1 does not record which keys a revision deleted. */
+/* Raises the state to `level`. Leaving level 1 takes a revision that changes no key: the history
+ * cannot begin with the revision before it, because level 1 does not record which keys a revision
+ * deleted. */
 static void raise_level(struct state *s, unsigned level, struct state_rows *rows)
 {
     if (s->level == 1) {
@@ -251,7 +253,7 @@ uint64_t state_changed_lease(const struct state *s, uint32_t number)
     return number < s->run->leases_count ? s->run->leases[number].id : 0;
 }
 
-/* At level 1 the changes are freed already, and there are no contestants. */
+/* At level 1 the changes are already freed, and there are no lock candidates. */
 bool state_changed_line(const struct state *s, uint32_t *at, struct cursor *name)
 {
     while (s->level > 1 && *at < s->run->changes_count) {
@@ -311,14 +313,16 @@ bool state_get(const struct state *s, const void *key, size_t key_size, struct s
     return item != NULL;
 }
 
-/* An empty prefix may be NULL, which is not allowed for memcmp(). */
+/* Returns true if the item's key begins with `prefix`. An empty prefix may be NULL, which memcmp()
+ * does not allow. */
 static bool item_has_prefix(const struct kv_item *item, const void *prefix, size_t prefix_size)
 {
     return item->key_size >= prefix_size &&
            (prefix_size == 0 || memcmp(item->key, prefix, prefix_size) == 0);
 }
 
-/* False: the caller has enough. */
+/* Passes the item to `cb`, unless it is an internal key. Returns false if `cb` wants no more
+ * keys. */
 static bool offer(const struct kv_item *item, state_kv_cb *cb, void *arg)
 {
     const struct state_kv kv = kv_view(item);
@@ -553,8 +557,9 @@ void state_data_rows(const struct state *s, struct state_rows *rows)
 
 /* ---- Rebuilding ---- */
 
-/* Remembers the keys of the newest revision, because a search among millions would stall the loop. They
- * are few, and come almost in order. */
+/* Remembers a loaded key if it has the highest mod_revision so far, because a later search among
+ * millions of keys would stall the event loop. The list is kept sorted; these keys are few, and
+ * come almost in order. */
 static void note_newest(struct state *s, struct kv_item *item)
 {
     const uint64_t newest = s->newest.count ? s->newest.items[0]->mod_revision : 0;
@@ -615,8 +620,9 @@ int state_load_row(struct state *s, const void *key, size_t key_size, const void
                          : -RD_ECORRUPT;
 }
 
-/* A client can always watch from the revision that it has just read. Deletes come first, because
- * the revision may have put a deleted key again. saved_take() usually brings the true changes. */
+/* Rebuilds the history of the newest revision from the loaded rows, so that a client can always
+ * watch from the revision that it has just read. Deletes come first, because the revision may have
+ * put a deleted key again. saved_take() usually replaces this with the true changes. */
 static void rebuild_history(struct state *s)
 {
     history_reset(s->history, s->revision);

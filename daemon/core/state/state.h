@@ -30,20 +30,23 @@ enum {
 
 struct state *state_new(void);
 void state_free(struct state *s);
-/* The limit of the history. With 0, the default, it has only the newest revision. */
+/* Sets the size limit of the history. With 0, the default, the history has only the newest
+ * revision. */
 void state_set_history_bytes(struct state *s, uint64_t bytes);
-/* Drops the history before a revision that exists, at level 2. No watch can start before it. */
+/* Drops the history before `revision`, so that no watch can start before it. The revision has to
+ * exist, and the state has to be at level 2 or higher. */
 void state_compact(struct state *s, uint64_t revision);
-/* `s` replaces `old`, an earlier state of the same cluster, and takes its watches and its limit of
- * the history. Frees `old`. */
+/* Makes `s` the successor of `old`, an earlier state of the same cluster: `s` takes over its
+ * watches and the size limit of its history. Frees `old`. */
 void state_succeed(struct state *s, struct state *old);
 
-/* For a state that is about to be replaced or freed. Each call frees up to `count` changes of the history and
- * keys of clients. True: none is left. What locks need stays: leases, contestants, the permit and the internal
- * keys. Index, revision, digest and sizes stay, too. Nothing may be applied any more, and nobody may
- * read other keys or a watch. */
+/* Frees a state's memory in steps, before the state is replaced or freed. Each call frees up to
+ * `count` changes of the history and keys of clients, and returns true once none is left. What
+ * locks need stays: leases, candidates' keys, the permit and the internal keys. Index, revision,
+ * digest and sizes stay, too. After the first call, nothing may be applied, and no other key or
+ * watch may be read. */
 bool state_shed(struct state *s, uint32_t count);
-bool state_is_shed(const struct state *s); /* since the first of those calls */
+bool state_is_shed(const struct state *s); /* true after the first state_shed() */
 
 /* ---- Writing ---- */
 
@@ -83,7 +86,8 @@ void state_rows_clear(struct state_rows *rows);
 void state_rows_put(struct state_rows *rows, const void *key, size_t key_size, const void *value,
                     size_t value_size);
 void state_rows_append(struct state_rows *rows, const struct state_rows *later);
-/* Keeps only the last row of each key. The meaning stays the same. */
+/* Drops each row that a later row with the same key replaces. The effect on the store stays the
+ * same. */
 void state_rows_compact(struct state_rows *rows);
 void state_rows_done(struct state_rows *rows);
 
@@ -92,17 +96,20 @@ void state_rows_done(struct state_rows *rows);
 void state_apply(struct state *s, uint64_t index, uint64_t term, const void *data, size_t size,
                  struct state_result *result, struct state_rows *rows, struct state_answer *answer);
 
-/* Right after state_apply(): the ids of the leases that it granted or revoked, by number from 0.
- * 0: there are no more. */
+/* Returns the id of a lease that the last state_apply() granted or revoked. `number` counts from 0,
+ * and the result is 0 after the last lease. */
 uint64_t state_changed_lease(const struct state *s, uint32_t number);
-uint32_t state_examined(const struct state *s); /* and how many keys it compared, read or deleted */
-/* And the names of the lines whose contestants it changed, one in each call. `at` begins with 0. A
- * name may come again. False: there are no more. */
+/* keys that the last state_apply() compared, read or deleted */
+uint32_t state_examined(const struct state *s);
+/* Iterates over the locks whose candidates the last state_apply() has changed: each call stores one
+ * name in `*name`. Start with `*at` = 0. A name may be repeated. Returns false after the last
+ * one. */
 bool state_changed_line(const struct state *s, uint32_t *at, struct cursor *name);
-/* Did the newest revision delete this key? Only at level 2. */
+/* Returns true if the newest revision has deleted this key. Always false at level 1. */
 bool state_has_deleted(const struct state *s, const void *key, size_t key_size);
 
-/* For an entry without a command (no-op, membership): only index and term change. */
+/* Applies an entry that has no command (no-op, membership): only the state's index and term
+ * change. */
 void state_skip(struct state *s, uint64_t index, uint64_t term);
 
 /* Forgets the requests of a node that was removed by the last applied entry. If its id is added
@@ -110,7 +117,8 @@ void state_skip(struct state *s, uint64_t index, uint64_t term);
  * rows may not exist. */
 void state_forget(struct state *s, uint32_t node, struct state_rows *rows);
 
-/* The first result of a request that is still in its origin's window. False: unknown. */
+/* Looks up the result of a request that was already applied. Returns false if the request is not in
+ * its origin's window of recent results. */
 bool state_recall(const struct state *s, const struct request_id *id, struct state_result *result);
 
 /* ---- Reading; results borrow from the state until its next change ---- */
@@ -122,10 +130,11 @@ struct state_kv {
     uint32_t value_size;
     uint64_t create_revision, mod_revision, version;
     uint64_t lease;         /* 0: none */
-    struct kv_item *record; /* has the key and the value; NULL: they are elsewhere */
+    struct kv_item *record; /* the item that stores the key and value; NULL if they are elsewhere */
 };
 
-/* Keeps the bytes of a record after any change, even after state_free(). */
+/* Takes a reference to a record, so that its key and value stay valid after any change, even after
+ * state_free(). Pass the result to state_release(). */
 void *state_hold(struct kv_item *record);
 void state_release(void *held);
 
@@ -137,46 +146,50 @@ typedef bool state_kv_cb(void *arg, const struct state_kv *kv);
 void state_each(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
                 size_t from_size, state_kv_cb *cb, void *arg);
 
-/* Runs an encoded transaction that only reads; another one gets -RD_EINVALID. Unlike an entry, it
- * may read the earlier revisions that this node's history has. */
+/* Runs an encoded read-only transaction; one that writes gets -RD_EINVALID. Unlike a log entry, it
+ * may read the earlier revisions that are in this node's history. */
 void state_read(const struct state *s, const void *txn, size_t size, struct state_result *result,
                 struct state_answer *answer);
 
 struct state_lease {
     uint64_t id;
     uint64_t ttl_s;
-    uint64_t granted; /* index of the entry */
+    uint64_t granted; /* the index of the entry that granted it */
     bool ended;       /* it was revoked, and only a part of its keys is deleted so far */
 };
 
 const struct state_lease *state_lease(const struct state *s, uint64_t id); /* NULL: none */
-/* The first lease with this id or a higher one, or NULL. */
+/* Returns the first lease with this id or a higher one, or NULL. */
 const struct state_lease *state_lease_from(const struct state *s, uint64_t id);
-/* As state_each(), for the keys of a lease. */
+/* Calls `cb` for each key of the lease `id`, in byte order, until `cb` returns false. */
 void state_each_leased(const struct state *s, uint64_t id, state_kv_cb *cb, void *arg);
 void state_each_leased_from(const struct state *s, uint64_t id, const void *from, size_t from_size,
                             state_kv_cb *cb, void *arg);
 uint64_t state_leases(const struct state *s);
 
-/* The contestants of a name are its keys NAME/LEASE that have this lease, whose id is in hex. They
- * have at most STATE_SHORT_KEY_MAX bytes, and stand in line in the order of their creation, and those of one revision in the order of their
- * keys. Each of these functions takes O(log n). */
+/* The queue of a lock. The candidates of the lock NAME are the keys NAME/LEASE that have the lease
+ * LEASE, written in hex, and at most STATE_SHORT_KEY_MAX bytes. They are queued in the order of
+ * their creation, and within one revision in the order of their keys. Each of the following
+ * functions takes O(log n). */
 struct state_line {
-    struct state_kv first; /* its key begins with the name */
+    struct state_kv first; /* the holder; its key begins with the lock's name */
     uint16_t name_size;
     uint64_t length;
 };
 
-/* The size of NAME/ if the key is a contestant, else 0. It needs only the key and its lease. */
+/* Returns the length of the prefix NAME/ if the key is that of a lock candidate, and otherwise 0.
+ * Only the key and the lease of `kv` are used. */
 uint16_t state_contestant_prefix(const struct state_kv *kv);
-/* The first line with this name or a higher one. False: there is none. */
+/* Finds the first lock queue with this name or a higher one. Returns false if there is none. */
 bool state_line_from(const struct state *s, const void *name, size_t name_size,
                      struct state_line *out);
 struct state_line state_line(const struct state *s, const void *name,
-                             size_t name_size); /* all zeros: there is none */
-/* The contestant right before the one with this key. False: none is, or the key is no contestant. */
+                             size_t name_size); /* all zeros if the lock has no queue */
+/* Finds the candidate directly before `key` in its lock's queue. Returns false if there is none, or
+ * if the key is not a candidate's. */
 bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
-/* The same for the one right after it. */
+/* Finds the candidate directly after `key` in its lock's queue. Returns false if there is none, or
+ * if the key is not a candidate's. */
 bool state_behind(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
 uint64_t state_lines(const struct state *s);
 
@@ -185,44 +198,50 @@ struct state_history {
     uint64_t changes, bytes;
 };
 struct state_history state_history(const struct state *s);
-/* The pointer stays valid after state_succeed(). */
+/* Returns the state's set of watches. The pointer stays valid after state_succeed(). */
 struct watch_set *state_watches(const struct state *s);
 
 unsigned state_level(const struct state *s);
 uint64_t state_revision(const struct state *s);
 uint64_t state_index(const struct state *s); /* last applied */
 uint64_t state_term(const struct state *s);  /* of that entry */
-/* keys, values and a fixed cost per key and lease, as limited by the quota */
+/* Returns the size that the quota limits: all keys and values, plus a fixed cost for each key and
+ * lease. */
 uint64_t state_bytes(const struct state *s);
-uint64_t state_keys(const struct state *s); /* without those of own.h */
-/* hash of everything that is replicated: keys, leases, revision, windows. Equal on all nodes at the same
- * index */
+uint64_t state_keys(const struct state *s); /* does not count internal keys (own.h) */
+/* Returns a hash of everything that is replicated: keys, leases, revision and request windows. It
+ * is equal on all nodes at the same index. */
 uint64_t state_digest(const struct state *s);
 
 /* ---- After a loss of data ---- */
 
-/* The revision increases by `revisions`, so that no revision is used twice, and the history begins
- * there. `revisions` is above 0, and no watch is open (asserted). `rows` may be NULL. */
+/* Increases the revision by `revisions`, so that no lost revision is used again, and restarts the
+ * history there. `revisions` is above 0, and no watch is open (asserted). `rows` may be NULL. */
 void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows *rows);
-/* Before that: carries out a plain put or delete without an entry. */
+/* Carries out a plain put or delete without a log entry or a new revision. Call it before
+ * state_skip_revisions(). */
 void state_amend(struct state *s, const struct state_op *op, struct state_rows *rows);
-/* For a state that another cluster uses. */
+/* Forgets the remembered request results of all nodes, for a state that another cluster will
+ * use. */
 void state_forget_origins(struct state *s);
 
-/* Appends all rows except those of origins, in the order of their keys. */
+/* Appends all rows of the state except those of remembered requests, in the order of their keys. */
 void state_data_rows(const struct state *s, struct state_rows *rows);
-/* The same in parts, for a state that does not change in between. Appends rows until `rows` has about
- * `bytes`. `position` is NULL for the first part, and else the previous result. NULL: it was the last. */
+/* Appends the next rows of state_data_rows(), until `rows` has about `bytes`. `position` is NULL
+ * for the first part, and otherwise the result of the previous call. Returns NULL after the last
+ * part. The state must not change between the calls. */
 void *state_data_rows_part(const struct state *s, void *position, size_t bytes,
                            struct state_rows *rows);
 
 /* ---- Rebuilding from rows (each once, any order) into a new state, then state_load_done ---- */
 
-/* Copies the row. -RD_ECORRUPT: not a valid row, or the second one with its key. */
+/* Loads a copy of one stored row into a new state. Returns 0, or -RD_ECORRUPT if the row is invalid
+ * or its key was loaded before. */
 int state_load_row(struct state *s, const void *key, size_t key_size, const void *value,
                    size_t value_size);
-/* 0, or -RD_ECORRUPT: the loaded rows have another digest than the given one. state_digest()
- * then returns theirs, and the state may only be freed. */
+/* Finishes loading the rows: sets index, term and revision, and verifies the digest. Returns 0, or
+ * -RD_ECORRUPT if the rows have another digest. state_digest() then returns theirs, and the state
+ * may only be freed. */
 int state_load_done(struct state *s, uint64_t index, uint64_t term, uint64_t revision,
                     uint64_t digest);
 

@@ -37,7 +37,7 @@ int stream_get_origin(const void *data, size_t size, struct stream_origin *out)
     return 0;
 }
 
-/* The head has a checksum of its own, because the digest covers only the rows. */
+/* The head has its own checksum, because the digest covers only the rows. */
 void stream_put_head(struct buf *out, const struct stream_head *head)
 {
     size_t at = out->size;

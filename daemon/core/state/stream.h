@@ -44,7 +44,7 @@ struct stream_origin { /* where a backup comes from; for information, except `no
 void stream_put_origin(struct buf *out, const struct stream_origin *origin);
 int stream_get_origin(const void *data, size_t size, struct stream_origin *out);
 
-struct stream_head { /* the point of the state, and its revision and digest */
+struct stream_head { /* the state's position in the log, and its revision and digest */
     uint64_t index, term, chain;
     uint64_t revision, digest;
     uint64_t membership_index;
@@ -53,7 +53,8 @@ struct stream_head { /* the point of the state, and its revision and digest */
 };
 
 void stream_put_head(struct buf *out, const struct stream_head *head);
-int stream_get_head(const void *data, size_t size, struct stream_head *out); /* borrows */
+/* `out` borrows from `data` */
+int stream_get_head(const void *data, size_t size, struct stream_head *out);
 
 void stream_put_row(struct buf *out, const void *key, size_t key_size, const void *value,
                     size_t value_size);

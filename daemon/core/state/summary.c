@@ -10,7 +10,8 @@ enum { WORDS = SUMMARY_KEY_SIZE / 8, HINT_BITS = 12, MERGES_MIN = SUMMARY_PARTS_
 
 static_assert(WORDS == 6, "cut_set() and mask_of() are written for this size");
 
-/* A key that is cut, or filled up with zeros. Two keys keep their order, or become equal. */
+/* A key that is truncated or padded with zeros to SUMMARY_KEY_SIZE. Two keys keep their order, or
+ * become equal. */
 struct cut {
     uint64_t words[WORDS];
 };
@@ -30,7 +31,8 @@ struct summary_table {
 
 /* ---- Keys ---- */
 
-/* Copies of fixed sizes, which may overlap, are much cheaper than one of any size. */
+/* Sets `*cut` to the key, truncated or padded with zeros. It uses overlapping copies of fixed
+ * sizes, which are much cheaper than one copy of a variable size. */
 static inline void cut_set(struct cut *cut, const uint8_t *key, size_t size)
 {
     uint8_t *to = (uint8_t *)cut;
@@ -57,7 +59,7 @@ static struct cut cut_of(const uint8_t *key, size_t size)
     return cut;
 }
 
-/* The mask that keeps the first `size` bytes. */
+/* Returns the mask that keeps the first `size` bytes of a key. */
 static inline struct cut mask_of(size_t size)
 {
     static const struct cut ones[2] = {
@@ -124,7 +126,7 @@ struct summary summary_copy(const struct summary *s)
                             s->table ? mem_dup(s->table, sizeof *s->table) : NULL};
 }
 
-/* The number of the part that has the key, or else of the first part above it. */
+/* Returns the index of the part that covers the key, or else of the first part above the key. */
 static uint32_t seek(const struct summary *s, const struct cut *key)
 {
     uint32_t low = 0, high = s->count;
@@ -148,11 +150,12 @@ static void absorb(struct part *part, const struct part *next, uint8_t common)
     memset((uint8_t *)&part->prefix + part->size, 0, sizeof part->prefix - part->size);
 }
 
-/* Frees a quarter of a full table or more, so that it is rarely needed. */
+/* Merges neighbouring parts of a full table into their common prefixes. It frees at least a quarter
+ * of the table, so that it is rarely needed. */
 static void merge(struct summary *s)
 {
     struct summary_table *t = s->table;
-    uint8_t common[SUMMARY_PARTS_MAX]; /* with the part before */
+    uint8_t common[SUMMARY_PARTS_MAX]; /* length of the prefix shared with the previous part */
     uint32_t pairs[SUMMARY_KEY_SIZE + 1] = {0};
 
     for (uint32_t i = 1; i < SUMMARY_PARTS_MAX; i++) {
@@ -173,7 +176,7 @@ static void merge(struct summary *s)
     }
 }
 
-/* The number of the part that has the key. It is added if there is none. */
+/* Returns the index of the part that covers the key, and adds such a part if there is none. */
 __attribute__((noinline)) static uint16_t place(struct summary *s, const struct cut *key)
 {
     struct part *parts = s->table->parts;
@@ -218,7 +221,7 @@ void summary_note(struct summary *s, const uint8_t *key, size_t key_size, uint64
     s->table->parts[*hint].revision = revision;
 }
 
-/* The number of the first part above all keys of the span. */
+/* Returns the index of the first part above all keys of the span. */
 static uint32_t seek_end(const struct summary *s, const struct span *span)
 {
     if (span_is_endless(span)) {
@@ -226,7 +229,7 @@ static uint32_t seek_end(const struct summary *s, const struct span *span)
     }
     size_t size = span->end_size;
     const struct cut end = size ? cut_of(span->end, size) : cut_of(span->key, span->key_size);
-    /* Otherwise a key of the span can have the same cut as the end. */
+    /* Otherwise a key of the span may equal the span's end after truncation. */
     bool is_excluded = size > 0 && size <= SUMMARY_KEY_SIZE && span->end[size - 1] != 0;
     uint32_t at = seek(s, &end);
 
@@ -250,7 +253,8 @@ bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t
     return revision >= s->since;
 }
 
-/* A Shell sort, because pure code has no qsort(). */
+/* Sorts the numbers in rising order. This is a Shell sort, because pure code may not call
+ * qsort(). */
 static void sort(uint64_t *numbers, uint32_t count)
 {
     for (uint32_t step = 364; step > 0; step /= 3) {

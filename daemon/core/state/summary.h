@@ -15,22 +15,26 @@
 enum { SUMMARY_PARTS_MAX = 1024, SUMMARY_KEY_SIZE = 48 };
 
 struct summary {
-    uint64_t since; /* it knows nothing about earlier revisions */
+    uint64_t since; /* the summary knows nothing about revisions before this one */
     uint32_t count;
     struct summary_table *table; /* NULL until it has a part */
 };
 
 void summary_done(struct summary *s);
 struct summary summary_copy(const struct summary *s);
-/* Revisions come in rising order. One that comes again lowers its part, so all later ones follow again. */
+/* Records that `key` has changed in `revision`. Revisions have to come in rising order. Repeating
+ * an earlier revision lowers the revision of the key's part, so all later changes have to be
+ * repeated too. */
 void summary_note(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision);
-/* Is it certain that no key in the span was noted with this revision or a later one? */
+/* Returns true if it is certain that no key in the span has changed in this revision or a later
+ * one. */
 bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t revision);
-/* The revision of each part, in rising order. Returns their number. */
+/* Writes the revision of each part of the summary to `out`, in rising order, and returns their
+ * number. */
 uint32_t summary_revisions(const struct summary *s, uint64_t out[SUMMARY_PARTS_MAX]);
 
-/* u64 since, u16 number of parts, and for each: u8 size, the prefix, u64 revision. A whole key is
- * filled up with zeros to SUMMARY_KEY_SIZE. */
+/* Appends the summary as bytes: u64 since, u16 number of parts, and for each part: u8 size, the
+ * prefix, u64 revision. A whole key is padded with zeros to SUMMARY_KEY_SIZE. */
 void summary_encode(const struct summary *s, struct buf *out);
 struct summary summary_decode(struct cursor *in); /* needs summary_done() even if `in` is bad */
 

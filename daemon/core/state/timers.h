@@ -19,11 +19,12 @@ struct timers { /* all zeros: empty */
     struct timer_times times;
 };
 
-/* Results borrow until the next change; NULL: there is none. */
+/* These two functions return the timer with this id, and the timer that expires first, or NULL if
+ * there is none. The result is valid until the next change. */
 const struct timer *timers_find(const struct timers *t, uint64_t id);
 const struct timer *timers_first(const struct timers *t);
 void timers_set(struct timers *t, uint64_t id, mono_ms at);
-void timers_remove(struct timers *t, uint64_t id); /* if there is one */
+void timers_remove(struct timers *t, uint64_t id); /* does nothing for an unknown id */
 void timers_clear(struct timers *t);
 
 #endif

@@ -4,8 +4,9 @@
 
 #include <bsd/sys/tree.h>
 
-/* RB_GENERATE_STATIC uses BSD's __unused, which is the name of a field in Linux headers. With -O3,
- * gcc 16 warns about libbsd's code: it cannot know that a black node has a sibling. */
+/* Defines the static functions of a red-black tree. RB_GENERATE_STATIC is avoided because it uses
+ * BSD's __unused, which is the name of a field in Linux headers. The warning is off because gcc 16
+ * with -O3 cannot know that a black node has a sibling. */
 /* clang-format off */
 #define TREE_FUNCTIONS(name, type, field, compare)                                                 \
     _Pragma("GCC diagnostic push")                                                                 \
@@ -14,7 +15,7 @@
     _Pragma("GCC diagnostic pop")
 /* clang-format on */
 
-#define TREE_ORDER(a, b) (((a) > (b)) - ((a) < (b))) /* of two numbers */
+#define TREE_ORDER(a, b) (((a) > (b)) - ((a) < (b))) /* compares two numbers: -1, 0 or 1 */
 
 /* Defines name_clear(), which empties a tree and calls `release` for each element. It takes leaves
  * first, because the tree need not stay balanced. */

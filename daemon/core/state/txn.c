@@ -83,7 +83,7 @@ unsigned state_txn_version(const void *data, size_t size)
     return version <= STATE_LEVEL_MAX ? version : 0;
 }
 
-/* ---- Checks, for both directions ---- */
+/* ---- Checks, for both encoding and decoding ---- */
 
 static int within(uint64_t value, uint64_t min, uint64_t max)
 {

@@ -14,14 +14,14 @@
 #include "core/state/span.h"
 
 enum {
-    STATE_LEVEL_MAX = 3,                       /* and the highest version */
+    STATE_LEVEL_MAX = 3,                       /* also the highest version of a transaction */
     STATE_NAME_MAX = STATE_SHORT_KEY_MAX - 17, /* of a lock: a slash and 16 digits follow it */
     STATE_VALUE_MAX = 1024 * 1024,             /* bytes */
     STATE_REQUEST_MAX = 1536 * 1024,           /* bytes of one encoded transaction */
     STATE_OPS_MAX = 128,                       /* compares, and operations per branch */
-    STATE_DEPTH_MAX = 8,                       /* levels of transactions, with the outermost */
-    STATE_ELEMENTS_MAX = 1024,                 /* compares and operations of all levels */
-    STATE_DELETES_MAX = 10000,                 /* keys that one operation deletes */
+    STATE_DEPTH_MAX = 8,         /* nesting levels of transactions, including the outermost */
+    STATE_ELEMENTS_MAX = 1024,   /* compares and operations of all levels */
+    STATE_DELETES_MAX = 10000,   /* keys that one operation deletes */
     STATE_EXAMINED_MAX = 100000, /* keys that one transaction compares, reads or deletes */
     /* Other work that the size of a request does not limit also counts as one examined key: */
     STATE_EXAMINED_BYTES = 256,  /* of a stored value that a put keeps, or that a range sorts by */
@@ -30,14 +30,15 @@ enum {
 };
 #define STATE_TTL_MAX_S UINT64_C(9000000000)
 #define STATE_LEASE_ID_MAX ((uint64_t)INT64_MAX)
-/* Random ids are below it, so that a client that reads one as a JSON number loses no digit. */
+/* Random lease ids are below this limit, so that a client that reads one as a JSON number loses no
+ * digit. */
 #define STATE_LEASE_ID_DRAWN (UINT64_C(1) << 53U)
 
 /* A missing key has 0 for each number, and fails every compare of its value. */
 enum state_compare_type {
     STATE_COMPARE_MOD_REVISION = 1,
     STATE_COMPARE_VERSION = 2,
-    STATE_COMPARE_TERM = 3, /* of the entry (fence); no key */
+    STATE_COMPARE_TERM = 3, /* the entry's term, for fencing; has no key */
     STATE_COMPARE_CREATE_REVISION = 4,
     STATE_COMPARE_LEASE = 5,
     STATE_COMPARE_VALUE = 6,
@@ -111,23 +112,27 @@ struct state_txn {
     struct state_op else_ops[STATE_OPS_MAX]; /* if one does not */
 };
 
-/* Makes it empty. The arrays are large, and are not cleared. */
+/* Makes the transaction empty. Its arrays are large, and are not cleared. */
 void state_txn_init(struct state_txn *txn);
 
-/* These two do not look into nested transactions: state_txn_survey() (walk.h) does. After an error
+/* These two functions encode and decode one level of a transaction, and return 0 or a negative
+ * code. They do not check nested transactions; state_txn_survey() (walk.h) does. After an error
  * nothing is appended, and the counts are unchanged. */
 int state_txn_encode(const struct state_txn *txn, struct buf *out);
 int state_txn_decode(const void *data, size_t size, struct state_txn *txn);
 
 /* Encodes a valid transaction (asserted). The caller gets one reference. */
 struct blob *state_txn_blob(const struct state_txn *txn);
-/* The same for one compare and one operation, in version 2. Each may be NULL. */
+/* Encodes a transaction of one compare and one operation, in version 2 or higher. Each may be NULL.
+ * The caller gets one reference. */
 struct blob *state_txn_of(const struct state_compare *compare, const struct state_op *op);
 
-/* 1 to 3; 0: this raftd does not know the version. The rest is not checked. */
+/* Returns the version of an encoded transaction, 1 to 3, or 0 if this raftd does not know it. The
+ * other bytes are not checked. */
 unsigned state_txn_version(const void *data, size_t size);
 
-/* The operation with this number; the else branch follows the other one. */
+/* Returns the operation with this index, counting first the success branch and then the else
+ * branch. */
 const struct state_op *state_txn_op(const struct state_txn *txn, uint32_t number);
 
 #endif

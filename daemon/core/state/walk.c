@@ -81,14 +81,16 @@ static int enter_counted(struct walk *w, const void *data, size_t size, uint32_t
     return *elements > STATE_ELEMENTS_MAX ? -RD_ETOO_LARGE : 0;
 }
 
-/* runs_txn() compares the revision of the record last. */
+/* Returns true if the transaction replaces an existing record instead of creating one. This relies
+ * on runs_txn(), whose last compare is that of the record's revision. */
 static bool replaces_record(const struct state_txn *txn)
 {
     return txn->compares_count > 0 && txn->compares[txn->compares_count - 1].number != 0;
 }
 
-/* No contestant enters its line by a plain put, but services register under keys of the same
- * form. */
+/* Returns the kind of growth that one operation can cause. `is_alone` is true if it is the only
+ * element of its transaction. Such a plain put counts as an ordinary key: no lock candidate enters
+ * its queue that way, but services register under keys of the same form. */
 static enum state_growth growth_by(const struct state_op *op, const struct state_txn *outermost,
                                    bool is_alone)
 {

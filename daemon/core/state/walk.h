@@ -15,9 +15,10 @@ struct walk {
     } levels[STATE_DEPTH_MAX];
 };
 
-/* The operations of this transaction come next: those of both branches, */
+/* Decodes a transaction into `*txn` and descends into it, so that walk_next() returns the
+ * operations of both its branches next. Returns 0 or a negative code. */
 int walk_enter(struct walk *w, const void *data, size_t size, const struct state_txn **txn);
-void walk_choose(struct walk *w, bool compares_hold); /* or only those of one */
+void walk_choose(struct walk *w, bool compares_hold); /* limits the current level to one branch */
 const struct state_op *walk_next(struct walk *w);     /* NULL: there are no more */
 void walk_done(struct walk *w);
 
@@ -26,24 +27,28 @@ enum {
     STATE_SESSION_TTL_MAX_S = 600,
 };
 
-enum state_growth { /* what a transaction may add. The last one that fits counts */
-                    STATE_GROWS_BY_MARKS,      /* or by the host in a job's record, or by nothing */
-                    STATE_GROWS_BY_CONTESTANT, /* or by its lease */
-                    STATE_GROWS_BY_SESSION,    /* only a grant: a client of etcd may want a lock */
-                    STATE_GROWS_FOR_LONG,      /* the same with a longer TTL, or a new record */
-                    STATE_GROWS_BY_KEY,
+/* how a transaction may enlarge the state; the last value that applies counts */
+enum state_growth {
+    /* by internal flags, the host in a job's record, or not at all */
+    STATE_GROWS_BY_MARKS,
+    STATE_GROWS_BY_CONTESTANT, /* by a lock candidate's key or lease */
+    STATE_GROWS_BY_SESSION,    /* by a lone grant: a client of etcd may want a lock */
+    STATE_GROWS_FOR_LONG,      /* by a lone grant with a longer TTL, or a new record */
+    STATE_GROWS_BY_KEY,
 };
 
 struct state_survey { /* what a transaction may do, in any branch */
     bool writes;
-    bool grows; /* it may make the state larger, by more than the few keys of own.h */
+    bool grows; /* it may make the state larger, by more than the few internal keys of own.h */
     bool revokes;
     enum state_growth growth;
 };
 
-/* Checks all levels of a transaction, and the limits that they share. */
+/* Validates all levels of an encoded transaction, including the limits that they share, and
+ * describes in `out` what it may do. Returns 0 or a negative code. */
 int state_txn_survey(const void *data, size_t size, struct state_survey *out);
-/* The same in a walk. After success, walk_again() enters that transaction without decoding it. */
+/* Validates and describes a transaction like state_txn_survey(), using the memory of `w`. After
+ * success, walk_again() enters that transaction without decoding it again. */
 int walk_survey(struct walk *w, const void *data, size_t size, struct state_survey *out);
 const struct state_txn *walk_again(struct walk *w);
 

@@ -27,11 +27,11 @@ struct watch {
     struct group *group;
     uint64_t token;
     bool no_puts, no_deletes, needs_deleted;
-    bool is_lost;        /* in a move to another history */
-    uint64_t next;       /* it needs no revision before this one */
+    bool is_lost;        /* it lost its position in a move to another history */
+    uint64_t next;       /* the first revision that the watch still needs */
     uint64_t at;         /* unless it is idle: the number of the next change to examine */
-    uint64_t last;       /* the revision of its last event, */
-    uint32_t last_count; /* and how many events of that revision it has read */
+    uint64_t last;       /* the revision of its last event */
+    uint32_t last_count; /* how many events of that revision it has read */
 };
 
 struct watch_set {
@@ -63,7 +63,8 @@ static bool is_put(const struct group *g, const struct change *change)
     return g->is_line ? line_prefix_size(change->after) > 0 : change->after != NULL;
 }
 
-/* The size of NAME/ if the key is a contestant before the change or after it; else 0. */
+/* Returns the length of the prefix NAME/ if the key is a lock candidate's before or after the
+ * change, and otherwise 0. */
 static uint16_t line_of(const struct change *change)
 {
     uint16_t size = line_prefix_size(change->before);
@@ -102,7 +103,8 @@ static void start_at(struct watch *w, const struct history *h, uint64_t revision
     enqueue(w, revision < h->oldest || w->at < w->group->quiet ? &w->set->ready : &w->group->idle);
 }
 
-/* raftd watches an internal key only beside a client's watch. */
+/* Returns true if a watch on this span counts for watch_count(). A watch on an internal key does
+ * not, because raftd opens one only beside a client's watch. */
 static bool is_counted(const struct span *span)
 {
     return !own_is_key(span->key, span->key_size);
@@ -195,14 +197,15 @@ static bool is_wanted(const struct watch *w, const struct change *change)
            span_has(&w->group->span, item->key, size);
 }
 
-/* Many clients read the previous version of a deleted key without a check. That of a put is also
- * missing if the key is new. */
+/* Returns true if enough is known of a change to report it to this watch. A delete whose previous
+ * version is unknown is not enough for a watch with `needs_deleted`, because many clients read that
+ * version without a check. A put needs no previous version, because a new key has none either. */
 static bool is_known(const struct watch *w, const struct change *change)
 {
     return change_key(change)->version > 0 || (!change->after && !w->needs_deleted);
 }
 
-/* How many events of its next revision has the watch read? */
+/* Returns how many events of its next revision the watch has already read. */
 static uint32_t events_read(const struct watch *w)
 {
     return !is_idle(w) && w->last == w->next ? w->last_count : 0;
@@ -215,7 +218,8 @@ static void take_event(struct watch *w, const struct change *change, struct watc
     w->last = change->revision;
 }
 
-/* After an event: the watch shows at once whether it was the last one of its revision. */
+/* Skips the unwanted changes that follow an event in `revision`, so that watch_revision() shows at
+ * once whether that event was the last of its revision. */
 static void skip_rest(struct watch *w, uint64_t revision)
 {
     while (!is_idle(w) && w->next == revision &&
@@ -224,23 +228,26 @@ static void skip_rest(struct watch *w, uint64_t revision)
     }
 }
 
-/* Was this version there before the watch's next revision, so that the watch has missed nothing up
- * to its end? A watch without puts only needs to know that the key was not deleted. */
+/* Returns true if this version of the key already existed before the watch's next revision, so that
+ * the watch has missed nothing while the version lasted. A watch without puts only needs to know
+ * that the key was not deleted. */
 static bool is_old_news(const struct watch *w, const struct kv_item *item)
 {
     return item && item->version > 0 &&
            (w->no_puts ? item->create_revision : item->mod_revision) < w->next;
 }
 
-/* Is this version all that the watch has missed? A holder's first proclamation is such a change. */
+/* Returns true if this version is the only change of the key that the watch has missed. A lock
+ * holder's first proclamation is such a change. */
 static bool is_only_news(const struct watch *w, const struct kv_item *item)
 {
     return item->version == 2 && item->create_revision < w->next && item->mod_revision >= w->next &&
            !w->no_puts;
 }
 
-/* Is the revision from before a loss of entries? Then the client may know versions that are lost.
- * A loss at level 1 leaves no note. But it shows, because there are more revisions than entries. */
+/* Returns true if the revision is from before a loss of log entries, so that the client may know
+ * versions that are lost. A loss at level 1 leaves no record, but shows as more revisions than
+ * entries. */
 static bool is_before_loss(const struct state *s, uint64_t revision)
 {
     const struct kv_item *note = kv_find(&s->map, OWN_LOSS_KEY, sizeof OWN_LOSS_KEY - 1);
@@ -256,9 +263,10 @@ static bool may_pass_gap(const struct watch *w)
            !is_before_loss(w->set->state, w->next);
 }
 
-/* The version that the one key of the watch had where the history begins decides: that of the
- * state, or the one that the first change of the key replaced. Each call examines one change. If it
- * fails, `first` may be that version. */
+/* Tries to move a single-key watch across revisions that the history lacks, using the version that
+ * the key had where the history begins: the state's version, or the one that the key's first change
+ * replaced. Each call examines one change. Returns false if the watch may have missed an event;
+ * `*first` may then be set to that version. */
 static bool pass_by_version(struct watch *w, const struct kv_item **first)
 {
     const struct history *h = w->set->history;
@@ -293,7 +301,7 @@ static bool pass_by_version(struct watch *w, const struct kv_item **first)
     return true;
 }
 
-static bool is_searching(const struct watch *w) /* in pass_by_version() */
+static bool is_searching(const struct watch *w) /* true while pass_by_version() is under way */
 {
     return w->at > w->set->history->first;
 }
@@ -307,7 +315,8 @@ static void end_gap(struct watch *w)
     }
 }
 
-/* False: the remains do not have all events of the gap. Otherwise `due` is the next one, if any. */
+/* Tries to serve the revisions that the history lacks from the remains. Returns false if these do
+ * not have all events of the gap. Otherwise sets `*due` to the next event, if there is one. */
 static bool pass_by_remains(struct watch *w, const struct change **due)
 {
     const struct history *h = w->set->history;
@@ -336,7 +345,8 @@ static bool pass_by_remains(struct watch *w, const struct change **due)
     return true;
 }
 
-/* The history lacks revisions that the watch needs. False: it may have missed an event. */
+/* Moves a watch across revisions that it needs but the history lacks. Returns false if it may have
+ * missed an event there. */
 static bool pass_gap(struct watch *w, const struct kv_item **first)
 {
     const struct history *h = w->set->history;
@@ -368,7 +378,8 @@ static bool take_missed(struct watch *w, const struct kv_item *first, struct wat
     return true;
 }
 
-/* This function and the next take one step. WATCH_LATER: it has found nothing. */
+/* Does one step of watch_read() in revisions that the history lacks. Like read_history(), it
+ * returns WATCH_LATER if the step has found no event. */
 static enum watch_found read_gap(struct watch *w, struct watch_event *event)
 {
     const struct change *due = NULL;
@@ -499,8 +510,9 @@ void watch_set_notify(struct watch_set *set)
     }
 }
 
-/* Reads again the events of a revision that the watch had begun in another history. False: their
- * order differs here, as in a rebuilt revision, so the watch has no place to continue from. */
+/* Skips, in the new history, the events that the watch had already read of a revision in the `old`
+ * one (changes `from` to `to`). Returns false if their order differs, as in a rebuilt revision, so
+ * that the watch cannot continue. */
 static bool reread(struct watch *w, const struct history *old, uint64_t from, uint64_t to)
 {
     for (uint64_t at = from; at < to; at++) {

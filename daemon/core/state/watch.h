@@ -25,19 +25,22 @@ struct watch_wish {
     uint64_t start;   /* the first revision, which may be in the future; 0: the next one */
     bool no_puts, no_deletes;
     bool needs_deleted; /* it is cancelled at a delete whose previous version is not known */
-    /* The span is the one key NAME/, and stands for the contestants of NAME (state_line). For the
-     * filters, a put that takes a key out of the line is a delete. Such a watch is for waking
-     * up: after a snapshot it is ready, but its events may lack a key that has left the line. */
+    /* The span is the single key NAME/, and stands for the candidates of the lock NAME
+     * (state_line). For the filters, a put that takes a key out of the queue is a delete. Such a
+     * watch is only for waking up: after a snapshot it is ready, but its events may lack a key that
+     * has left the queue. */
     bool is_line;
-    uint64_t token; /* the owner's */
+    uint64_t token; /* chosen by the owner, and returned by watch_take_ready() */
 };
 
-/* If `start` is too old, a read says so. */
+/* Opens a watch and returns it. This cannot fail: if `start` is too old, watch_read() returns
+ * WATCH_CANCELLED. */
 struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish);
 void watch_close(struct watch *w); /* NULL is allowed */
 uint32_t watch_count(const struct watch_set *set);
 
-/* The token of the watch that has been ready for the longest time. False: none is ready. */
+/* Takes the watch that has been ready for the longest time off the ready queue, and stores its
+ * token in `*token`. Returns false if no watch is ready. */
 bool watch_take_ready(struct watch_set *set, uint64_t *token);
 bool watch_any_ready(const struct watch_set *set);
 
@@ -54,18 +57,21 @@ enum watch_found {
     WATCH_CANCELLED, /* close it. A new one can start at watch_restart() or later */
 };
 
-/* The next event. Each change that is examined before it takes 1 from the budget. */
+/* Reads the watch's next event into `*event`, or returns why there is none. Each change that is
+ * examined takes 1 from `*budget`. */
 enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_event *event);
-/* All events up to this revision were read. Some events of the next one may have been read, too. */
+/* Returns the revision up to which the watch has read all events. Some events of the next revision
+ * may have been read, too. */
 uint64_t watch_revision(const struct watch *w);
-uint64_t watch_restart(const struct watch *w); /* after WATCH_CANCELLED */
+/* where a new watch can start after WATCH_CANCELLED */
+uint64_t watch_restart(const struct watch *w);
 
 /* ---- For state.c ---- */
 
 struct watch_set *watch_set_new(const struct state *state);
 void watch_set_free(struct watch_set *set);
 void watch_set_notify(struct watch_set *set); /* after each history_add() */
-/* The watches continue in another state. It has the same history, or one with a later newest
+/* Moves all watches to another state, which has the same history or one with a later newest
  * revision. The old history must still exist. */
 void watch_set_move(struct watch_set *set, const struct state *state);
 

@@ -53,7 +53,7 @@ static struct window_slot *slot_at(const struct window *w, uint64_t seq)
     return &w->slots[seq & (w->slots_count - 1)];
 }
 
-/* Position of the first window with this node id or a higher one. */
+/* Returns the index of the first window with this node id or a higher one. */
 static uint32_t set_position(const struct window_set *set, uint32_t node)
 {
     uint32_t low = 0, high = set->count;
@@ -77,7 +77,8 @@ static struct window *set_find(const struct window_set *set, uint32_t node)
     return at < set->count && set->windows[at]->node == node ? set->windows[at] : NULL;
 }
 
-/* Can a node have made this id? A floor above its seq is possible: the request is late. */
+/* Returns true if a node can have made this request id. A floor above the seq is valid, and means
+ * that the request is late. */
 static bool id_is_sound(const struct request_id *id)
 {
     return id->seq > 0 && (id->floor > id->seq || id->seq - id->floor < STATE_WINDOW_MAX);

@@ -1,18 +1,16 @@
-/* window.h - the recent results of each origin, so that a repeated request is applied once
- * (thesis 6.3).
+/* window.h - the recent results of each origin, so that a repeated request is applied once (thesis
+ * 6.3).
  *
  * An origin is a node id. Its window has the results of one incarnation from the floor on, and
- * never spans more than STATE_WINDOW_MAX sequence numbers:
- *
- *   request                   what happens
- *   a higher incarnation      the window is emptied: the earlier process has ended
- *   a lower incarnation       not applied
- *   seq below the floor       not applied, because it may have been applied before
- *   seq in the window         gets its first result again, and changes nothing
- *   seq 0, or STATE_WINDOW_MAX or more above its own floor    refused
+ * never spans more than STATE_WINDOW_MAX sequence numbers. A request is handled as follows:
+ * - A higher incarnation empties the window, because the earlier process has ended.
+ * - A lower incarnation is not applied.
+ * - A seq below the floor is not applied, because it may have been applied before.
+ * - A seq in the window gets its first result again, and changes nothing.
+ * - A seq of 0, or STATE_WINDOW_MAX or more above its own floor, is refused.
  *
  * The floor moves only with a request that is applied, so it can be rebuilt from one row per
- * request (rows.h). Only for this room.
+ * request (rows.h). Only for this directory.
  *
  * Threads: one set, one thread. Ownership: results are copied in and out. */
 #ifndef RAFTD_CORE_STATE_WINDOW_H
@@ -38,7 +36,8 @@ enum window_verdict {
     WINDOW_INVALID,  /* answer -RD_EINVALID */
 };
 
-/* What to do with a request. Changes nothing. `first` is only set for REPEATED. */
+/* Returns whether a request is new, repeated, too old or invalid, and changes nothing. `*first` is
+ * set only for WINDOW_REPEATED. */
 enum window_verdict window_check(const struct window_set *set, const struct request_id *id,
                                  struct state_result *first);
 
@@ -47,7 +46,7 @@ enum window_verdict window_check(const struct window_set *set, const struct requ
 uint64_t window_add(struct window_set *set, const struct request_id *id,
                     const struct state_result *result);
 
-/* Forgets an origin. False: it was unknown. */
+/* Forgets all remembered results of a node. Returns false if the node had no window. */
 bool window_forget(struct window_set *set, uint32_t node);
 
 /* Restores a remembered result, in any order. `id->floor` is what window_add() returned for it.
