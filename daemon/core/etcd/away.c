@@ -1,7 +1,8 @@
-/* A node that cannot serve for long turns the clients of JSON away. It cannot ask whether a client
- * has other endpoints. So a renewal first gets an error that clients repeat. A client that keeps
- * coming back has none that works, and gets "no leader" before its lease could end. A
- * revocation is treated alike, because LavinMQ does not stop before it has an answer. */
+/* away.c - sends JSON clients to another member if this node has been unable to serve for a while.
+ * The node cannot know whether a client has other endpoints, so a lease renewal first gets an error
+ * that clients retry. A client that keeps coming back has no working endpoint, and gets "no leader"
+ * before its lease could end. A revocation is treated alike, because LavinMQ does not stop before
+ * it has an answer. */
 #include "base/minmax.h"
 #include "core/etcd/handlers.h"
 #include "core/raft/membership.h"
@@ -16,8 +17,8 @@ enum {
     CONNECT_MS = 1000,
 };
 
-/* No lease has this bit. The search for a revocation has it, and so is apart from that for a
- * renewal, and independent of the TTL. */
+/* This bit, which no lease id has, is added to the id in a revocation's timers. That keeps them
+ * apart from those of a renewal, and independent of the TTL. */
 #define REVOCATION (UINT64_C(1) << 63U)
 
 /* ---- When a client has to give up ---- */
@@ -30,9 +31,10 @@ static const struct timer *give_up_of(const struct call *call)
     return repeat && repeat->at >= calls->now ? timers_find(&calls->give_ups, call->lease) : NULL;
 }
 
-/* A client waits for a leader until just before its lease could end, so that it can stop before
- * another one holds its lock. Without a known renewal, the client is assumed to renew after each
- * third of the TTL. 0: this node does not know the lease. */
+/* Returns the time until which a request for the call's lease may wait for a leader, or 0 if this
+ * node does not know the lease. That is just before the lease could end, so that the client can
+ * stop before another one holds its lock. Without a known renewal, the client is assumed to renew
+ * after each third of the TTL. */
 mono_ms etcd_hold_ends(const struct call *call)
 {
     const struct state_lease *lease = state_lease(call_state(call), call->lease);
@@ -52,8 +54,8 @@ void etcd_forget_search(struct calls *calls, uint64_t lease)
     timers_remove(&calls->give_ups, lease);
 }
 
-/* The time until a client is back if it reaches no other member. A node without members assumes
- * two others. */
+/* Returns the time in ms that a client needs to try all other members and come back to this one. A
+ * node without members assumes two others. */
 static mono_ms search_ms(const struct calls *calls)
 {
     const struct raft_membership *m = raft_membership(node_raft(calls->config.node));
@@ -62,8 +64,9 @@ static mono_ms search_ms(const struct calls *calls)
     return PAUSE_MS + (mono_ms)CONNECT_MS * max_u32(others, 2);
 }
 
-/* Returns when the search ends. If the lease seems to have ended before the first attempt, its
- * client has most likely renewed it through another member. */
+/* Records that a client has tried this node for the call's lease, and returns the time at which the
+ * client has to give up its search for a working member. If the lease seems to have ended before
+ * the first attempt, the client has most likely renewed it through another member. */
 static mono_ms note_attempt(const struct call *call)
 {
     struct calls *calls = call->calls;
@@ -100,7 +103,8 @@ static bool is_out_of_service(const struct calls *calls)
            calls_lack_leader(calls, CALL_LEADERLESS_T);
 }
 
-/* Other clients may not repeat a renewal, so theirs waits for as long as it could succeed. */
+/* Only a client that moves on to other members is turned away. Other clients may not repeat a
+ * renewal, so theirs waits for as long as it could succeed. */
 bool etcd_turns_renewal_away(struct call *call)
 {
     if (!call->moves_on || !is_out_of_service(call->calls) || !has_time_to_search(call)) {
@@ -113,7 +117,8 @@ bool etcd_turns_renewal_away(struct call *call)
 
 /* ---- A revocation that cannot reach a leader ---- */
 
-/* A node that is behind has a leader, and still sends it each revocation. */
+/* Returns true if this node should refuse a lease revocation because it cannot reach a leader. A
+ * node that is behind has a leader, and still forwards each revocation. */
 static bool refuses_revocation(const struct calls *calls, bool moves_on)
 {
     return node_is_removed(calls->config.node)
@@ -121,7 +126,9 @@ static bool refuses_revocation(const struct calls *calls, bool moves_on)
                : !calls->is_behind && calls_lack_leader(calls, CALL_ISOLATED_T);
 }
 
-/* Another member may have a leader, and a revocation there frees a lock before its TTL. */
+/* Refuses a lease revocation: with an error that makes the client try another member while there is
+ * time, and otherwise with "no leader". Another member may have a leader, and a revocation there
+ * frees a lock before its TTL. */
 static void refuse_revocation(struct call *call)
 {
     const Etcd__LeaseId *request = call_request(call);
@@ -148,8 +155,8 @@ static void refuse_renewal(struct call *call)
     }
 }
 
-/* The keys of a removed node never change again, so it serves no serializable read either. A node
- * that was emptied is at level 1 until it has joined. */
+/* A removed node refuses even serializable reads, because its keys never change again. A node that
+ * was emptied is at level 1 until it has joined. */
 const struct method *etcd_admit(const struct calls *calls, const struct etcd_method *method,
                                 bool moves_on)
 {

@@ -16,8 +16,9 @@ static char **list_of(struct call *call, const char *text)
     return list;
 }
 
-/* Patroni replaces its hosts by these URLs, and the loopback address of a member on another host
- * would lead it to this one. */
+/* Returns true if a member's client URL may be published in the member list. The loopback URL of a
+ * member on another host may not, because Patroni replaces its hosts by these URLs, and would be
+ * led to this host. */
 static bool is_usable(const char *url, bool is_on_this_host)
 {
     const char *host = strstr(url, "://");
@@ -103,7 +104,8 @@ void etcd_nothing(struct call *call)
     etcd_reply_header(call);
 }
 
-/* etcd has no words for the second kind of refusal. */
+/* Answers MoveLeader when the transfer has ended. etcd has no error for a transfer that fails, so
+ * raftd's own message is sent in that case. */
 static void moved(struct call *call)
 {
     int code = -call->code;

@@ -7,7 +7,8 @@
 
 enum { UNRENEWED_TTL_MS = 60000 };
 
-/* NULL: the call has ended. */
+/* Sets up the call as a candidate or observer of the lock `name`. Returns NULL if that fails, in
+ * which case the call has ended. */
 static struct contestant *begin(struct call *call, ProtobufCBinaryData name)
 {
     if (name.len > STATE_NAME_MAX) {
@@ -17,7 +18,7 @@ static struct contestant *begin(struct call *call, ProtobufCBinaryData name)
     return contestant_begin(call, name.data, name.len);
 }
 
-/* ---- A contestant ---- */
+/* ---- A lock candidate ---- */
 
 static void reply_won(struct call *call)
 {
@@ -67,7 +68,8 @@ void etcd_lock(struct call *call)
 
 /* ---- A holder ---- */
 
-/* With a fence, only if the key still has it. */
+/* Runs `op` on `key`, and continues with the step `written`. If `fence` is not NULL, the write
+ * applies only if the key's create revision still equals that fencing token. */
 static void write_key(struct call *call, ProtobufCBinaryData key, const int64_t *fence,
                       struct state_op op, call_step *written)
 {
@@ -169,13 +171,14 @@ void etcd_leader(struct call *call)
     }
 }
 
-struct observer {         /* the `own` of the call */
-    uint64_t fence, mark; /* of the holder in the last message; 0: none */
+struct observer {         /* stored in call->own */
+    uint64_t fence, mark; /* fencing token and hash of the holder in the last message; 0 if none */
 };
 
 static void follow(struct call *call);
 
-/* Sends the holder at this revision, if it is news. */
+/* Sends the observer the holder at this revision, if the holder or its value has changed, and
+ * continues with follow(). */
 static void tell(struct call *call, uint64_t revision)
 {
     struct observer *seen = call->own;
@@ -195,7 +198,8 @@ static void tell(struct call *call, uint64_t revision)
     call_yield(call, follow);
 }
 
-/* A key that was created after the holder's changes nothing. */
+/* Handles the next change of the observed election. A key that was created after the holder's key
+ * cannot change the holder, and is skipped. */
 static void follow(struct call *call)
 {
     const struct observer *seen = call->own;
@@ -221,7 +225,8 @@ static void follow(struct call *call)
 
 static void catch_up(struct call *call);
 
-/* The first message waits for a leader, because it must not name a former holder. */
+/* Sends the observer's first message after a linearizable read, or retries if the read has failed.
+ * The message has to wait for a leader, because it must not name a former holder. */
 static void caught_up(struct call *call)
 {
     if (call->code) {

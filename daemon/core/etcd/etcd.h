@@ -1,6 +1,6 @@
-/* etcd.h - the vocabulary of etcd's v3 protocol. A transport feeds a call with the requests of
- * proto/etcd.proto, and its sink gets each answer and message as a ProtobufCMessage.
- * Pure. Threads: that of the node. */
+/* etcd.h - the calls of etcd's v3 protocol. A transport feeds a call with the requests of
+ * proto/etcd.proto, and its sink gets each answer and message as a ProtobufCMessage. Pure. Threads:
+ * that of the node. */
 #ifndef RAFTD_CORE_ETCD_ETCD_H
 #define RAFTD_CORE_ETCD_ETCD_H
 
@@ -12,8 +12,8 @@
 
 enum etcd_flag {
     ETCD_PUBLIC = 1, /* needs no credentials */
-    /* Its errors have CODE_UNKNOWN, as in etcd. But gRPC keeps CODE_UNAVAILABLE, at which a client asks
-     * another member. */
+    /* A call of the lock or election service. Its errors have CODE_UNKNOWN, as in etcd, except that
+     * gRPC keeps CODE_UNAVAILABLE, which makes a client try another member. */
     ETCD_CONTEST = 2,
     ETCD_RENEWS = 4,
     ETCD_REVOKES = 8,
@@ -23,7 +23,7 @@ struct etcd_method {
     const char *path; /* after /v3/ */
     const char *rpc;  /* the path of gRPC */
     const ProtobufCMessageDescriptor *request;
-    struct method method; /* without `run`: raftd leaves it out, and `help` says what to use */
+    struct method method; /* `run` is NULL if raftd lacks the call; `help` then says what to use */
     unsigned flags;
     const char *help;
 };
@@ -31,28 +31,31 @@ extern const struct etcd_method etcd_methods[];        /* those that raftd leave
 const struct etcd_method *etcd_find(const char *path); /* NULL: none */
 const struct etcd_method *etcd_find_rpc(const char *path, size_t size);
 
-struct etcd_context {  /* the `context` of the entrance */
+struct etcd_context {  /* the `context` of the front end */
     int64_t compacted; /* the revision of the last compaction; -1: none */
-    bool is_healthy;   /* in the last turn */
+    bool is_healthy;   /* as of the last turn */
     bool has_users;    /* clients need credentials */
-    /* Appends the token of this user. */
+    /* Checks the user's name and secret, and appends an authentication token to `token`. */
     enum etcd_failure (*log_in)(void *arg, const struct call *call, const char *name,
                                 const char *secret, struct buf *token);
     void *arg;
 };
 
-/* What the client is told. `method` and `call` are NULL if the request has not become a call. */
+/* Returns the gRPC code and text that the client gets for an error. `method` and `call` are NULL if
+ * the request has not become a call. */
 struct etcd_status etcd_status_of(const struct etcd_method *method, const struct call *call,
                                   const struct call_error *error);
 
-/* What runs for a request in JSON: the method, or a refusal that sends the client to another member.
- * `moves_on` is as in struct call. */
+/* Returns the handler to run for a JSON request: the method itself, or a refusal that sends the
+ * client to another member. `moves_on` is as in struct call. */
 const struct method *etcd_admit(const struct calls *calls, const struct etcd_method *method,
                                 bool moves_on);
 
 bool etcd_is_healthy(const struct calls *calls); /* for /health, and gRPC's own health check */
-void etcd_health_turn(struct entrance *port);    /* wakes the streams that watch it */
+/* wakes the health watches if the health has changed */
+void etcd_health_turn(struct entrance *port);
 
-void *etcd_new(struct pool *pool, const ProtobufCMessageDescriptor *type); /* an empty message */
+/* returns an empty message */
+void *etcd_new(struct pool *pool, const ProtobufCMessageDescriptor *type);
 
 #endif

@@ -4,28 +4,31 @@
 
 #include "core/etcd/etcd.h"
 
-/* reply.c: parts of an answer. They lie in calls->scratch, which also keeps their keys and values. */
+/* reply.c: these functions build the parts of an answer in calls->scratch, which also keeps their
+ * keys and values alive. */
 void *etcd_message(struct call *call, const ProtobufCMessageDescriptor *type);
 Etcd__ResponseHeader *etcd_header(struct call *call, uint64_t revision);
 Etcd__ResponseHeader *etcd_header_now(struct call *call);
 Etcd__KeyValue *etcd_kv(struct call *call, struct state_kv kv);
 ProtobufCBinaryData etcd_copy(struct call *call, const uint8_t *data, size_t size);
-/* Borrows, so in an answer it is only for a single field of the outermost struct. */
+/* Wraps bytes for protobuf-c without copying them. Because the result borrows, an answer may use it
+ * only for a single field of its outermost struct. */
 ProtobufCBinaryData etcd_bytes(const uint8_t *data, size_t size);
 
-/* These end the call. */
+/* These functions end the call, with an answer or with an error. */
 void etcd_reply(struct call *call, const ProtobufCMessage *message);
 void etcd_reply_within(struct call *call, const ProtobufCMessage *message, size_t size_max);
-void etcd_reply_header(struct call *call); /* or the failure of its write */
+void etcd_reply_header(struct call *call); /* only a header, or the write's error */
 void etcd_fail(struct call *call, enum etcd_failure failure);
-void etcd_fail_with_why(struct call *call, enum etcd_failure failure); /* of the node's answer */
-bool etcd_failed(struct call *call); /* as call_failed(), but a failed compare is an answer */
+/* with the text in call->why */
+void etcd_fail_with_why(struct call *call, enum etcd_failure failure);
+bool etcd_failed(struct call *call); /* as call_failed(), but a failed compare is not an error */
 
 call_step etcd_operate; /* kv.c: each request that a RequestOp can hold */
 call_step etcd_compact;
 call_step etcd_watch;                                              /* watch.c */
 call_step etcd_grant, etcd_revoke, etcd_time_to_live, etcd_leases; /* lease.c */
-call_step etcd_renew;      /* of the call's `lease`. Its answer is a uint64_t: the TTL, or 0 */
+call_step etcd_renew;      /* renews call->lease; the answer is a uint64_t: the TTL, or 0 */
 call_step etcd_keep_alive; /* keepalive.c */
 call_step etcd_campaign, etcd_proclaim, etcd_resign, etcd_leader, etcd_observe; /* election.c */
 call_step etcd_lock, etcd_unlock;
@@ -34,9 +37,11 @@ call_step etcd_members, etcd_status, etcd_nothing, etcd_auth_status,
 call_step etcd_move_leader;
 call_step etcd_check_health, etcd_watch_health; /* health.c */
 
-/* away.c, for the `lease` of a call. */
+/* away.c: these functions decide how long a client may wait at a node that cannot serve
+ * call->lease. */
 mono_ms etcd_hold_ends(const struct call *call);
-bool etcd_turns_renewal_away(struct call *call);              /* true: the step is over */
-void etcd_forget_search(struct calls *calls, uint64_t lease); /* it was renewed */
+bool etcd_turns_renewal_away(struct call *call); /* true if it has taken over the call */
+/* call it after a successful renewal */
+void etcd_forget_search(struct calls *calls, uint64_t lease);
 
 #endif

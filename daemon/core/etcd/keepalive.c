@@ -1,31 +1,31 @@
-/* The call keepalive. Go renews all of its leases on one stream. Each request runs as a call of its
- * own, a *part*, so the rules of etcd_renew() hold for each lease, and the node sends all of them to
- * the leader together. The stream puts the answers in order. */
+/* keepalive.c - etcd's call LeaseKeepAlive. The Go client renews all of its leases on one stream.
+ * Each request runs as a separate call, a *part*, so the rules of etcd_renew() hold for each lease,
+ * and the node sends all of them to the leader together. The stream puts the answers in order. */
 #include "base/err.h"
 #include "core/call/calls.h"
 #include "core/etcd/handlers.h"
 
-/* Parts of one stream, and of all streams of an entrance. A stream may always have one. */
+/* The most parts of one stream, and of all streams of a front end. A stream may always have one. */
 enum { STREAM_PARTS_MAX = 1024, ENTRANCE_PARTS_MAX = 2048 };
 
-struct renewal { /* of a request and its repeats. It lies in the pool of the last one */
+struct renewal { /* for a request and its repeats; allocated in the pool of the last one */
     STAILQ_ENTRY(renewal) link;
     struct call *stream;
-    struct call *part;              /* NULL: it has ended */
-    const struct call_input *input; /* the last one */
-    uint32_t requests;              /* that have not got the answer yet */
-    mono_ms came;                   /* the first one */
+    struct call *part;              /* NULL after the part has ended */
+    const struct call_input *input; /* the last of its requests */
+    uint32_t requests;              /* the number that have not been answered yet */
+    mono_ms came;                   /* when the first request arrived */
     uint64_t ttl_s;
     mono_ms answered_at;
     bool is_denied;
 };
 
-struct stream {                      /* the `own` of the call */
-    STAILQ_HEAD(, renewal) renewals; /* of its oldest requests */
+struct stream {                      /* stored in call->own */
+    STAILQ_HEAD(, renewal) renewals; /* for the stream's oldest requests */
     uint32_t count;
-    struct call_input *newest; /* of these requests */
-    bool is_shared;            /* gRPC, and it has had more than one lease */
-    struct call_error failure; /* of a part, without a text. Code 0: none */
+    struct call_input *newest; /* the newest request that has a renewal */
+    bool is_shared;            /* a gRPC stream that has had more than one lease */
+    struct call_error failure; /* of a part, without a text; code 0 if there is none */
 };
 
 static uint64_t lease_of(const struct call_input *input)
@@ -47,7 +47,7 @@ static void part_end(void *renewal, const void *ttl_s, const struct call_error *
         s->failure = (struct call_error){.code = error->code, .detail = error->detail};
         r->answered_at = UINT64_MAX;
     }
-    call_wake_first(r->stream); /* after a long line the answer would be stale, each time */
+    call_wake_first(r->stream); /* behind many other calls, the answer would always be stale */
 }
 
 static void part_cut(void *renewal, const struct call_error *why)
@@ -90,7 +90,8 @@ static void start_part(struct renewal *r)
 
 /* ---- Requests ---- */
 
-/* The first request is still answered, because some clients open a stream for each renewal. */
+/* Returns true if the stream should take no more requests because raftd is shutting down. A
+ * stream's first request is still answered, because some clients open a stream for each renewal. */
 static bool is_stopping(const struct call *call)
 {
     return call->entrance->is_draining && call->expects_more && call->lease;
@@ -102,8 +103,10 @@ static bool may_start(const struct call *call, const struct stream *s)
            (s->count < STREAM_PARTS_MAX && call->entrance->parts < ENTRANCE_PARTS_MAX);
 }
 
-/* Go repeats a request every 500 ms until it has an answer. With a renewal for each, a node that is
- * late would get ten times the work. The renewal begins after all of them have come. */
+/* Creates one renewal for the next request and all directly following requests for the same lease.
+ * The Go client repeats a request every 500 ms until it has an answer, so a slow node would
+ * otherwise get ten times the work. The renewal begins only after all of these requests have
+ * arrived. */
 static struct renewal *take_with_repeats(const struct call *call, struct stream *s)
 {
     struct call_input *next = s->count ? STAILQ_NEXT(s->newest, link) : STAILQ_FIRST(&call->inputs);
@@ -141,7 +144,8 @@ static bool is_answered(const struct renewal *r)
     return r && r->answered_at != UINT64_MAX;
 }
 
-/* Clients count the TTL from the arrival of the answer, which may have waited behind another one. */
+/* Returns true if a renewal's result has waited for longer than an election timeout behind other
+ * answers, and has to be repeated. Clients count the TTL from the arrival of the answer. */
 static bool is_stale(const struct renewal *r)
 {
     const struct calls *calls = r->stream->calls;
@@ -180,8 +184,10 @@ static void send_first(struct call *call, struct stream *s)
 
 static void serve(struct call *call);
 
-/* False: the step is over. The end of a shared stream would fail the other leases, so there a lease
- * of another user counts as unknown. The first answer of JSON does not wait for room. */
+/* Sends the finished renewals' answers in order. Returns false if the call has ended or has to wait
+ * for the client. On a shared stream, another user's lease is reported as unknown, because ending
+ * the stream would fail the other leases. The first answer to a JSON client does not wait for
+ * buffer space. */
 static bool send_answers(struct call *call, struct stream *s)
 {
     const struct renewal *r;
@@ -205,7 +211,9 @@ static bool send_answers(struct call *call, struct stream *s)
 
 /* ---- Steps ---- */
 
-/* After "no leader", Go gives up all leases that require one. After a cut it asks again. */
+/* Ends the stream with the error of one of its renewals. A shared stream is cut instead of getting
+ * "no leader", because after that error the Go client gives up all leases that require a leader,
+ * whereas after a cut it retries. */
 static void fail(struct call *call, const struct stream *s)
 {
     static const struct call_error no_answer = {

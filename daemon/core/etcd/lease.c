@@ -60,10 +60,12 @@ void etcd_revoke(struct call *call)
     }
 }
 
-/* ---- Questions to the leader ---- */
+/* ---- Requests to the leader ---- */
 
-/* Even a late client gets an election timeout for the answer. For a client that moves on, the first
- * question ends when it is clear that this node has lost its leader. */
+/* Asks the leader to renew the call's lease or to report its remaining time, and continues with
+ * `next`. Even a late client gets an election timeout for the answer. For a client that moves on to
+ * other members, the first attempt ends as soon as it is clear that this node has lost its
+ * leader. */
 static void ask(struct call *call, enum call_ask what, call_step *next)
 {
     const mono_ms now = call->calls->now;
@@ -86,7 +88,8 @@ static void ask(struct call *call, enum call_ask what, call_step *next)
     call_ask(call, what, mono_earlier(ends, call_deadline(call)), next);
 }
 
-/* False: the leader is asked again, or the call has ended. */
+/* Returns true if the leader has answered the request of ask(). Otherwise it asks again while there
+ * is time, or fails the call, and returns false. */
 static bool is_answered(struct call *call, enum call_ask what, call_step *next)
 {
     const struct calls *calls = call->calls;
@@ -106,8 +109,8 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
     return false;
 }
 
-/* The answer cannot say which keys an outdated lease has lost, so it says that the lease is
- * gone. */
+/* Replies with the TTL of a renewed lease. A lease from before a loss of entries is reported as
+ * gone, because the answer cannot say which of its keys were lost. */
 static void renewed(struct call *call)
 {
     if (is_answered(call, ASK_RENEW, renewed)) {
@@ -140,7 +143,8 @@ static bool add_key(void *arg, const struct state_kv *kv)
     return keys->count <= STATE_EXAMINED_MAX;
 }
 
-/* The time is rounded up, and never 0: LavinMQ needs the field, and waits that long for the end. */
+/* Replies to LeaseTimeToLive. The time is rounded up and never 0, because LavinMQ needs the field,
+ * and waits that long for the lease to end. */
 static void reply_time(struct call *call)
 {
     const Etcd__LeaseTimeToLiveRequest *request = call_request(call);

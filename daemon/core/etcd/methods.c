@@ -12,7 +12,8 @@
 #define HEALTH "/grpc.health.v1.Health/"
 #define LOCK "/v3lockpb.Lock/"
 
-/* In the order of the manual. A path that ends with a slash stands for all that begin with it. */
+/* The table of etcd's calls, in the order of the manual. A path that ends with a slash stands for
+ * all paths that begin with it. */
 /* clang-format off */
 const struct etcd_method etcd_methods[] = {
     {"kv/range", SERVER "KV/Range", TAKES(range_request), RUN(etcd_operate, READ, 0), 0,

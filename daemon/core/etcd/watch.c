@@ -1,8 +1,9 @@
-/* The call watch. Its watches take turns, and read the history only while the client has room.
+/* watch.c - etcd's call Watch. The watches of a stream take turns, and read the history only while
+ * the client can take more output.
  *
- * Go resumes all watches of a stream after the revision of a progress answer. So no event up to
- * that revision may follow the answer, no later event may precede it, and no watch may start
- * later. */
+ * The Go client resumes all watches of a stream after the revision of a progress answer. So no
+ * event up to that revision may follow the answer, no later event may precede it, and no watch may
+ * start later. */
 #include <string.h>
 
 #include "base/err.h"
@@ -13,17 +14,18 @@
 enum { NOTICE_MS = 600000, EARLY_AGAIN_MS = 100, NO_WATCH = -1 };
 #define NO_CEILING UINT64_MAX
 
-struct stream { /* the `own` of the call */
+struct stream { /* stored in call->own */
     struct watchers all;
     struct watcher_queue ready;
-    struct watcher *fragmented; /* it has sent a part of a revision, so nothing else is sent */
+    /* a watch that has sent part of a revision, and blocks all others */
+    struct watcher *fragmented;
     bool owes_progress;
     /* The revision of the next progress answer. Until then, requests wait, and watches that have
      * reached it are parked. So steady writes do not delay the answer. */
     uint64_t ceiling;
     struct watcher_queue parked;
-    bool has_obeyed;    /* in its last step */
-    bool has_new_watch; /* one without a start revision, so the client is not resuming */
+    bool has_obeyed;    /* the last step has handled a request */
+    bool has_new_watch; /* a watch had no start revision, so the client is not resuming */
     mono_ms leaves_at;
     mono_ms notices_at;
 };
@@ -36,7 +38,8 @@ struct events_sent {
     bool is_fragment;       /* that revision has further events */
 };
 
-enum { MESSAGE_BYTES = 1 << 20, KV_BYTES = 64 }; /* the second: at most, without key and value */
+/* KV_BYTES: an upper bound, without key and value */
+enum { MESSAGE_BYTES = 1 << 20, KV_BYTES = 64 };
 
 struct batch {
     struct buf *events; /* of struct watch_event */
@@ -70,7 +73,8 @@ static void add(struct batch *b, const struct watcher *w, struct watch_event *ev
     b->last.is_fragment = watch_revision(w->open) < b->last.revision;
 }
 
-/* In JSON two revisions never share a message, because LavinMQ reads only the first event. */
+/* Returns true if the batch of events is ready to be sent. In JSON, two revisions never share a
+ * message, because LavinMQ reads only the first event. */
 static bool is_complete(const struct call *call, const struct watcher *w, const struct batch *b)
 {
     bool is_full = b->size > MESSAGE_BYTES;
@@ -78,7 +82,8 @@ static bool is_complete(const struct call *call, const struct watcher *w, const 
     return b->last.is_fragment ? is_full && w->fragment : is_full || (b->count && !call->is_duplex);
 }
 
-/* Below a ceiling it examines one change at a time, because an event cannot be put back. */
+/* Reads the watch's next events into the batch. If there is a `ceiling`, it examines one change at
+ * a time, because an event cannot be put back. */
 static void gather(const struct call *call, const struct watcher *w, uint64_t ceiling,
                    struct batch *b)
 {
@@ -109,8 +114,8 @@ static Etcd__Event *event_of(struct call *call, const struct watch_event *from)
     return event;
 }
 
-/* The header has the revision of the last event, because some clients resume after that of the
- * header. */
+/* Sends one message with these events. Its header has the revision of the last event, because some
+ * clients resume after the header's revision. */
 static void send_message(struct call *call, int64_t id, const struct watch_event *events,
                          size_t count, bool is_fragment)
 {
@@ -124,9 +129,9 @@ static void send_message(struct call *call, int64_t id, const struct watch_event
     call_send(call, &answer->base);
 }
 
-/* Sends the watch's next events, as far as one step may. It begins no revision above `ceiling`,
- * unless the history has no change from the watch's position up to the ceiling. The revision that
- * makes a message too large gets its own. */
+/* Sends the watch's next events, as many as one step allows. It begins no revision above `ceiling`,
+ * unless the history has no change from the watch's position up to the ceiling. A revision that
+ * would make a message too large gets a separate message. */
 static struct events_sent events_send(struct call *call, const struct watcher *w, uint64_t ceiling)
 {
     struct batch b = {.events = call_text(call)};
@@ -176,7 +181,8 @@ static void set_ceiling(struct stream *s, uint64_t ceiling)
     }
 }
 
-/* A watch starts in the future if its client comes from a member that is ahead of this one. */
+/* Schedules a requested progress answer for the current revision, unless a watch starts in the
+ * future. That happens if its client comes from a member that is ahead of this one. */
 static void plan_progress(struct call *call, struct stream *s)
 {
     if (s->owes_progress && !watchers_are_early(&s->all, revision_now(call))) {
@@ -234,7 +240,8 @@ static void visit(struct call *call, struct stream *s, struct watcher *w)
     }
 }
 
-/* False: there is nothing to send. */
+/* Serves the next ready watch, or sends a progress answer that is due. Returns false if there is
+ * nothing to send. */
 static bool send_next(struct call *call, struct stream *s)
 {
     struct watcher *w = s->fragmented ? s->fragmented : TAILQ_FIRST(&s->ready);
@@ -261,8 +268,8 @@ static void send_created(struct call *call, int64_t id, const char *refusal)
     call_send(call, &answer->base);
 }
 
-/* etcd's libraries wait for a lock with a watch of one key in its line. That key may be gone by
- * now. */
+/* Returns true if the watch appears to wait for a lock: etcd's libraries do that by watching a
+ * single key in the lock's queue. That key may be gone by now. */
 static bool waits_for_lock(const struct call *call, const Etcd__WatchCreateRequest *request)
 {
     const uint8_t *key = request->key.data;
@@ -357,14 +364,17 @@ static void leave(struct call *call)
     }
 }
 
-/* In a rolling restart, the watches of three members move to two. Go never asks again for one that
- * was refused, but it takes a whole stream to the next member. It does not pause before that. */
+/* Returns true if a stream that has hit the limit of watches should be ended, so that the client
+ * tries another member. In a rolling restart, the watches of three members move to two. The Go
+ * client never retries a single refused watch, but takes a whole stream to the next member, without
+ * a pause. */
 static bool may_fit_elsewhere(const struct call *call, const struct stream *s)
 {
     return call->is_duplex && !s->has_new_watch && s->all.count < s->all.seats->max;
 }
 
-/* Over gRPC, the other watches of the stream belong to other parts of the application. */
+/* Handles the stream's next request. An error ends a JSON stream, but over gRPC it only refuses
+ * that watch, because the other watches belong to other parts of the application. */
 static void take_request(struct call *call)
 {
     const struct call_error error = etcd_error(obey(call, call_request(call)));
@@ -387,7 +397,8 @@ static void take_request(struct call *call)
     call_yield(call, serve);
 }
 
-/* Requests that can come without end alternate with events. */
+/* Returns true if the next step should handle a request instead of sending events. Over gRPC the
+ * two alternate, because requests can come without end. */
 static bool is_turn_of_request(const struct call *call, const struct stream *s)
 {
     bool is_turn_of_events = call->is_duplex && s->has_obeyed && !TAILQ_EMPTY(&s->ready);
@@ -396,8 +407,9 @@ static bool is_turn_of_request(const struct call *call, const struct stream *s)
            s->ceiling == NO_CEILING;
 }
 
-/* Without a watch or further requests the stream ends: Patroni would wait for events for ever.
- * Changes of other keys do not wake the call, so a progress answer that is owed needs a timer. */
+/* Puts an idle stream to sleep, or ends it if it has no watch and expects no more requests, because
+ * Patroni would wait for events for ever. A pending progress answer needs a timer, because changes
+ * of other keys do not wake the call. */
 static void rest(struct call *call, const struct stream *s)
 {
     if (RB_EMPTY(&s->all.ids) && !call->expects_more) {
@@ -408,7 +420,9 @@ static void rest(struct call *call, const struct stream *s)
     }
 }
 
-/* The engine cuts only a stream that waits, and a client can keep this one busy. */
+/* Does one step of the stream: handles a request, sends a message or sleeps. It checks for a
+ * shutdown itself, because the call engine cuts only a waiting stream, and a client can keep this
+ * one busy. */
 static void serve(struct call *call)
 {
     struct stream *s = call->own;
@@ -463,8 +477,8 @@ static void begin(struct call *call)
     }
 }
 
-/* It begins without asking the leader. So a watch after a read misses as little as possible, and
- * works without a quorum. */
+/* Starts a Watch stream. It does not ask the leader, so that a watch after a read misses as little
+ * as possible, and works without a quorum. */
 void etcd_watch(struct call *call)
 {
     struct stream *s = call_own(call, sizeof *s, done);

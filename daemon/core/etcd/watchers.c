@@ -1,6 +1,6 @@
 #include "core/etcd/watchers.h"
 
-enum { SEAT_BYTES = 1024 }; /* a watch with longer bounds takes more seats */
+enum { SEAT_BYTES = 1024 }; /* a watch with longer bounds takes more slots */
 
 static int by_id(const struct watcher *a, const struct watcher *b)
 {
@@ -67,7 +67,8 @@ void watcher_enqueue(struct watcher *w, struct watcher_queue *queue)
     }
 }
 
-/* An id is not used again, because the client may still send a cancellation for it. */
+/* Returns an unused watch id. Ids are not reused, because the client may still send a cancellation
+ * for an old one. */
 static int64_t free_id(struct watchers *all)
 {
     while (watchers_find(all, all->next_id)) {

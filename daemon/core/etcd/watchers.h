@@ -1,5 +1,5 @@
-/* watchers.h - the watches of one stream. Its memory is proportional to those that are open, and no
- * operation but watchers_each() looks at all of them. For this directory only. */
+/* watchers.h - the watches of one stream. Its memory is proportional to the open watches, and only
+ * watchers_each() visits all of them. For this directory only. */
 #ifndef RAFTD_CORE_ETCD_WATCHERS_H
 #define RAFTD_CORE_ETCD_WATCHERS_H
 
@@ -12,10 +12,10 @@ TAILQ_HEAD(watcher_queue, watcher);
 struct watcher {
     RB_ENTRY(watcher) by_id, by_place;
     TAILQ_ENTRY(watcher) link, early_link;
-    struct watcher_queue *queue; /* NULL: it is in none */
+    struct watcher_queue *queue; /* NULL if it is in no queue */
     struct watch *open;
     int64_t id;
-    uint32_t place;     /* the lower part of its token */
+    uint32_t place;     /* the lower part of its watch's token */
     uint64_t waits_for; /* the revision before its start, if the node may not have it yet; else 0 */
     struct seat seat;
     bool prev_kv, fragment, progress_notify;
@@ -33,15 +33,19 @@ struct watchers {
 
 void watchers_init(struct watchers *all, struct seats *seats);
 void watchers_done(struct watchers *all);
-/* With the id 0, it chooses a free one. Another id must be free. NULL: the node has too many. */
+/* Opens a watch on this stream. `id` has to be unused, or 0 to choose a free id. Returns NULL if
+ * the node has too many watches. */
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
                               struct watch_wish wish, bool is_for_lock);
 void watchers_close(struct watchers *all, struct watcher *w);
 struct watcher *watchers_find(struct watchers *all, int64_t id); /* NULL: none */
 struct watcher *watchers_at(struct watchers *all, uint32_t place);
-struct watcher *watchers_each(struct watchers *all, struct watcher *previous); /* NULL: the first */
-/* Does one of them start later than directly after this revision, which is the node's? */
+/* NULL gives the first */
+struct watcher *watchers_each(struct watchers *all, struct watcher *previous);
+/* Returns true if some watch starts in the future: later than directly after `revision`, which is
+ * this node's current revision. */
 bool watchers_are_early(struct watchers *all, uint64_t revision);
-void watcher_enqueue(struct watcher *w, struct watcher_queue *queue); /* NULL: takes it out */
+/* NULL removes it from its queue */
+void watcher_enqueue(struct watcher *w, struct watcher_queue *queue);
 
 #endif
