@@ -32,7 +32,7 @@ static void on_interrupt(int signal_number)
 struct bench {
     struct load_config config;
     struct load *load;
-    struct load_phase phase; /* that is measured */
+    struct load_phase phase; /* the phase that is measured */
     struct load_stats run;   /* of that phase */
 };
 
@@ -60,7 +60,7 @@ static void bench_configure(struct bench *b, const struct ctl *ctl, const struct
                             .shows_progress = !ctl->quiet && isatty(STDERR_FILENO)};
 }
 
-/* ---- What people see ---- */
+/* ---- Output ---- */
 
 static double ops_per_s(const struct load_stats *s)
 {
@@ -114,7 +114,7 @@ static int print_text(const struct bench *b, struct ctl_error *e)
 
 /* ---- The run ---- */
 
-/* Put or delete each key once. */
+/* Puts or deletes each key of the benchmark once. Returns 0 or the first error. */
 static int go_through(const struct bench *b, enum load_op op, struct ctl_error *e)
 {
     struct load_stats s;

@@ -2,7 +2,8 @@
 
 #include "base/minmax.h"
 
-/* Each value below 64 has its own bucket. Above, each power of two is divided into 64 buckets. */
+/* Returns the index of the bucket for a value. Each value below 64 has its own bucket. Above that,
+ * each power of two is divided into 64 buckets. */
 static uint32_t bucket_of(uint64_t value)
 {
     if (value < HISTOGRAM_STEPS) {

@@ -15,8 +15,9 @@ struct histogram {
 
 void histogram_add(struct histogram *h, uint64_t value);
 
-/* The smallest value that at least `per_mille` of a thousand values do not exceed, rounded up to
- * its bucket's end and never above the largest value seen. 0 when empty. */
+/* Returns a percentile: the smallest value that at least `per_mille` of a thousand values do not
+ * exceed. It is rounded up to the end of its bucket, but is never above the largest value seen.
+ * Returns 0 for an empty histogram. */
 uint64_t histogram_at(const struct histogram *h, uint32_t per_mille);
 
 #endif

@@ -21,7 +21,7 @@
 enum { READ_SIZE = 256 * 1024, SECOND_US = 1000000 };
 
 struct load_client {
-    uint64_t since_us; /* of its request, or its pause */
+    uint64_t since_us; /* the start of its request or pause */
     uint32_t key;      /* of its request */
     bool open;         /* a request is not answered yet */
     STAILQ_ENTRY(load_client) link;
@@ -111,7 +111,8 @@ static bool phase_over(const struct load *l, uint64_t now_us)
                                  : l->stats->errors || l->next_key == l->config.keys;
 }
 
-/* false: this phase has no key left. */
+/* Chooses the index of the key for the next request. Returns false if this phase has no key
+ * left. */
 static bool next_key(struct load *l, uint32_t *key)
 {
     if (l->phase->duration_ms) {
@@ -147,7 +148,8 @@ static void issue(struct load *l, uint32_t client, uint64_t now_us)
     l->open++;
 }
 
-/* UINT64_MAX: no client pauses. */
+/* Returns the time at which the first paused client may continue, or UINT64_MAX if no client is
+ * paused. */
 static uint64_t pause_end_us(const struct load *l)
 {
     const struct load_client *first = STAILQ_FIRST(&l->paused);
@@ -184,7 +186,8 @@ static void count_error(struct load_stats *s, const struct command *command,
     }
 }
 
-/* A put that was refused has not written a key that has to be deleted. */
+/* Returns true if a put with this result may have written its key, which then has to be deleted
+ * afterwards. */
 static bool may_be_done(int code)
 {
     return code == 0 || code == -RD_EUNKNOWN_OUTCOME || code == -RD_ETIMEOUT;

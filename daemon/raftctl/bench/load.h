@@ -17,7 +17,7 @@ enum { LOAD_KEYS_MAX = 1000, LOAD_PAUSE_MS = 10, LOAD_CODES_MAX = 16 };
 enum load_op { LOAD_PUT, LOAD_GET, LOAD_DEL };
 
 struct load_stats {
-    uint64_t ops; /* succeeded */
+    uint64_t ops; /* successful requests */
     uint64_t errors;
     uint32_t codes_count;
     struct {
@@ -52,12 +52,14 @@ struct load_phase {
 
 struct load;
 
-/* 0, or the error of client_connect(). Call load_close() in both cases. */
+/* Creates the load generator and opens its connections. Returns 0, or the error of
+ * client_connect(). Call load_close() in both cases. */
 int load_open(const struct load_config *config, struct load **out, struct ctl_error *e);
 void load_close(struct load *l);
 
-/* Run a phase until all its requests are answered. 0; -RD_EDAEMON: raftd closed a connection;
- * -RD_ETIMEOUT: requests stayed unanswered. After an error only load_close() can be called. */
+/* Runs a phase until all its requests are answered. Returns 0, -RD_EDAEMON if raftd closed a
+ * connection, or -RD_ETIMEOUT if requests stayed unanswered. After an error, only load_close() may
+ * be called. */
 int load_run(struct load *l, const struct load_phase *phase, struct load_stats *stats,
              struct ctl_error *e);
 
