@@ -31,9 +31,9 @@ struct follow {
     struct round round;
     int signals;    /* a signalfd */
     json_t *newest; /* NULL: nothing is known yet */
-    bool lost;      /* raftd does not answer, and a note says so */
+    bool lost;      /* raftd does not answer, and that has been printed */
     bool stops;
-    int code; /* negative: why it stops */
+    int code; /* the error that stops the command, or 0 */
     struct ctl_error *error;
 };
 
@@ -93,8 +93,8 @@ static bool hooks_know_the_loss(const struct follow *f)
                           !follow_differs(f->round.state, f->newest));
 }
 
-/* Hooks get the state "unreachable" at once, so that no program relies on this node's
- * leadership. */
+/* Handles a lost connection to raftd. Hooks get the state "unreachable" at once, so that no program
+ * relies on this node's leadership. A permanent error ends the command. */
 static void take_lost(struct follow *f, const struct ctl_error *e)
 {
     /* The path cannot be a socket, or raftd refuses to show the lock. */
@@ -126,10 +126,10 @@ static void step_stream(struct follow *f)
     }
 }
 
-/* ---- Its life ---- */
+/* ---- The main loop ---- */
 
-/* Signals are read from a descriptor in the same poll() as the rest. Signals that are ignored
- * (nohup) stay ignored. */
+/* Blocks the signals that `follow` handles, and returns a signalfd for them, or -1. Signals that
+ * are ignored (nohup) stay ignored. */
 static int signals_open(void)
 {
     const sigset_t set = ctl_signals((const int[]){SIGCHLD, SIGTERM, SIGINT, SIGHUP, 0});
@@ -139,7 +139,8 @@ static int signals_open(void)
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/* The first signal gives the running hook time to end, the second one does not. */
+/* Reads the pending signals, and begins to stop after a termination signal. The first one gives the
+ * running hook time to end, and the second does not. */
 static void read_signals(struct follow *f)
 {
     struct signalfd_siginfo info;
@@ -192,7 +193,8 @@ static void step(struct follow *f)
     } while (is_behind(f));
 }
 
-/* A mistake here would only be noticed at the next change of leader. */
+/* Checks the path of --hook at the start, because a mistake would otherwise be noticed only at the
+ * next change of the leader. Returns 0 or -RD_EUSAGE. */
 static int check_hooks(const struct ctl *ctl, const char *path, struct ctl_error *e)
 {
     struct hook_list list = {0};

@@ -7,12 +7,12 @@
 
 run_fn follow_run;
 
-/* Do the fields that hooks get differ between two states? Times and reasons, which change all the
- * time, are not compared. `told` may be NULL: then they do. */
+/* Returns true if two states differ in a field that hooks get, or if `told`, the state that the
+ * hooks got last, is NULL. Times and reasons, which change all the time, are not compared. */
 bool follow_differs(const json_t *told, const json_t *state);
 
-/* The state that hooks get while raftd does not answer. `last` is the state before, or NULL. Owned
- * by the caller. */
+/* Returns the state that hooks get while raftd does not answer. `last` is the previous state, or
+ * NULL. The caller owns the result. */
 json_t *follow_unreachable(const json_t *last, const char *reason);
 
 #endif

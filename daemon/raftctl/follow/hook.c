@@ -10,7 +10,7 @@
 #include "client/output.h"
 #include "raftctl/cluster/lock_state.h"
 
-/* ---- What it is told ---- */
+/* ---- The hook's environment ---- */
 
 enum told_kind { TOLD_EVENT, TOLD_TEXT, TOLD_YES, TOLD_NUMBER };
 
@@ -34,7 +34,8 @@ static const struct told {
     {"RAFTD_MEMBER_NAME=", TOLD_TEXT, false, "member_name"},
 };
 
-enum { TOLD_COUNT = sizeof told / sizeof told[0], TOLD_OF_LOCK = 4 }; /* the last rows */
+/* the last 4 rows are for locks */
+enum { TOLD_COUNT = sizeof told / sizeof told[0], TOLD_OF_LOCK = 4 };
 
 static void put_told(struct buf *out, const struct told *t, const char *event, const json_t *state)
 {
@@ -64,7 +65,8 @@ static bool is_told(const char *variable, int told_count)
     return false;
 }
 
-/* raftctl's own environment, with these variables replaced. It points into `variables`. */
+/* Returns a copy of raftctl's environment in which the RAFTD_... variables describe `state`. The
+ * caller frees the array, which points into `variables`. */
 static char **environment_new(const char *event, const json_t *state,
                               struct buf variables[TOLD_COUNT])
 {
@@ -88,10 +90,10 @@ static char **environment_new(const char *event, const json_t *state,
     return made;
 }
 
-/* ---- Its start ---- */
+/* ---- Starting the hook ---- */
 
-/* The signals that raftctl's caller has ignored are reset. A path without a slash is not a name to
- * be searched in PATH. */
+/* Signals that raftctl's caller has ignored are reset for the hook. A path without a slash is not
+ * searched in PATH. */
 void hook_start(struct runner *hook, const char *path, const char *event, const json_t *state,
                 uint64_t timeout_ms)
 {

@@ -6,9 +6,9 @@
 
 #include "supervisor/process/runner.h"
 
-/* Start the program without arguments, in a process group of its own. Standard input has the state
- * and a newline, and the environment has its fields as RAFTD_... variables. timeout_ms 0: no limit.
- * Call runner_step() on SIGCHLD, and at runner_due(). */
+/* Starts a hook program without arguments, in its own process group. Its standard input has the
+ * state and a newline, and its environment has the state's fields as RAFTD_... variables. A
+ * `timeout_ms` of 0 means no limit. Call runner_step() on SIGCHLD, and at runner_due(). */
 void hook_start(struct runner *hook, const char *path, const char *event, const json_t *state,
                 uint64_t timeout_ms);
 

@@ -13,16 +13,19 @@ struct hook_list { /* zeroed: empty */
         *idle; /* a file that is not executable, or a link to nothing; owned; NULL: there is none */
 };
 
-/* List the executable files of a directory in byte order of their names, or one executable file. 0;
- * -RD_EUSAGE: the path is neither. The previous content of `out` is freed. */
+/* Lists the hooks at `path`: the executable files of a directory in byte order of their names, or
+ * one executable file. Returns 0, or -RD_EUSAGE if the path is neither. The previous content of
+ * `out` is freed. */
 int hook_list_make(const char *path, struct hook_list *out, struct ctl_error *e);
-const char *hook_list_trouble(const struct hook_list *l); /* of `idle`, with its remedy */
+/* what is wrong with `idle`, and the remedy */
+const char *hook_list_trouble(const struct hook_list *l);
 void hook_list_add(struct hook_list *l, const char *path);
 bool hook_list_has(const struct hook_list *l, const char *path);
 void hook_list_done(struct hook_list *l); /* empty afterwards, and can be used again */
 
-/* Is a file of this name a hook? The rules are those of run-parts, but dots are allowed. Hidden
- * files, backups of editors and files that a package manager left are no hooks. */
+/* Returns true if a file with this name can be a hook. The rules are those of run-parts, but dots
+ * are allowed. Hidden files, editors' backups and files that a package manager left are not
+ * hooks. */
 bool hook_list_is_name(const char *name);
 
 #endif

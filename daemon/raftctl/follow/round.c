@@ -25,7 +25,7 @@ void round_done(struct round *r)
     hook_list_done(&r->failed);
 }
 
-/* ---- What is said about a hook ---- */
+/* ---- Reporting on a hook ---- */
 
 static uint64_t wait_again_ms(const struct round *r)
 {
@@ -38,7 +38,8 @@ static void complain(const struct round *r, const char *what)
              r->stops ? "" : human_duration_text(wait_again_ms(r)).text);
 }
 
-/* The current hook: "/etc/raftd/hooks.d/50-x (leader, term 7) WHAT: WHY". It will run again. */
+/* Warns that the current hook has failed, as in "/etc/raftd/hooks.d/50-x (leader, term 7) WHAT:
+ * WHY", and lists it for a retry. */
 static void fail_hook(struct round *r, const char *what, const char *why)
 {
     const char *number = lock_state_is(r->state) ? "fence" : "term";
@@ -79,10 +80,11 @@ static int print_end(const struct round *r, const struct runner_end *end, struct
         e);
 }
 
-/* ---- Running them ---- */
+/* ---- Running the hooks ---- */
 
-/* The list is made again for each round, because files may have been added or removed. If hooks
- * have failed, only those run. The others have handled this state. */
+/* Lists the hooks and opens a round. The list is made again each time, because files may have been
+ * added or removed. In a retry only the failed hooks run, because the others have handled this
+ * state. */
 static void open_round(struct round *r)
 {
     struct hook_list all = {0};
@@ -115,7 +117,8 @@ void round_begin(struct round *r, json_t *state)
     open_round(r);
 }
 
-/* Or closes the round, after the last hook. */
+/* Starts the next hook. After the last hook, closes the round and schedules a retry if any has
+ * failed. */
 static void start_next(struct round *r)
 {
     if (r->at < r->list.count) {

@@ -16,7 +16,7 @@ struct round {
     const char *path;    /* --hook, borrowed */
     uint64_t timeout_ms; /* of each hook; 0: none */
     bool json;           /* print a line on stdout for each hook that has ended */
-    json_t *state;       /* the hooks got it last; NULL: none yet */
+    json_t *state;       /* the state that the hooks got last; NULL if none yet */
     const char *event;
     bool open;             /* hooks run, or are about to */
     bool stops;            /* no further hook is started */
@@ -26,25 +26,27 @@ struct round {
     struct hook_list failed; /* those of the list that failed */
     bool unlisted;           /* the list could not be made */
     uint64_t again;          /* when the failed hooks run again; UINT64_MAX: never */
-    uint64_t again_ms;       /* the time they wait */
+    uint64_t again_ms;       /* the current delay before that retry */
 };
 
-/* The caller sets timeout_ms and json afterwards. */
+/* Initializes an idle round for the hooks at `path`. The caller sets `timeout_ms` and `json`
+ * afterwards. */
 void round_init(struct round *r, const char *path);
 void round_done(struct round *r); /* only when no hook runs */
 
-/* Start a round for a new state (its reference count is raised). Only while the last round is not
- * open. */
+/* Starts a round of the hooks for a new state, and takes a reference to `state`. The previous round
+ * must have ended. */
 void round_begin(struct round *r, json_t *state);
 
-/* Start, end and repeat hooks as it is due. 0, or a negative code: standard output cannot be
- * written. */
+/* Starts, finishes and retries hooks as they become due. Returns 0, or a negative code if standard
+ * output cannot be written. */
 int round_step(struct round *r, struct ctl_error *e);
 
-/* Start no further hook, and give the one that runs at most `ms` more. */
+/* Stops the round: no further hook is started, and the running one gets at most `ms` more. */
 void round_stop(struct round *r, uint64_t ms);
 
-/* When to call round_step(). It also has to be called when a child ends. */
+/* Returns the time at which round_step() has to be called next. It also has to be called when a
+ * child ends. */
 uint64_t round_deadline(const struct round *r);
 
 #endif

@@ -21,14 +21,16 @@ static int connect_now(struct stream *s, struct ctl_error *e)
     return code;
 }
 
-/* The first state of a lock waits for the cluster, so its delay says nothing about raftd. */
+/* Returns true if raftd should answer now, so that silence means that it hangs. The first state of
+ * a lock does not count, because it waits for the cluster. */
 static bool awaits_answer(const struct stream *s)
 {
     return s->probe_open || (!s->live && !s->lock);
 }
 
-/* The stream is silent while nothing changes, and so is a raftd that hangs. To tell them apart,
- * `leader` is sent from time to time, because its answer gives no claim to act as leader. */
+/* Sends a `leader` request from time to time, and returns -RD_EDAEMON if raftd hangs. The stream
+ * alone cannot show that, because it is also silent while nothing changes. `leader` is used because
+ * its answer gives no claim to act as leader. */
 static int probe(struct stream *s, struct ctl_error *e)
 {
     if (mono_now_ms() >= s->heard + s->silence_ms && awaits_answer(s)) {
@@ -39,7 +41,7 @@ static int probe(struct stream *s, struct ctl_error *e)
         return 0;
     }
     s->probe_open = true;
-    s->heard = mono_now_ms(); /* silence counts from the question on */
+    s->heard = mono_now_ms(); /* silence counts from this request on */
     return client_send_name(s->ctl->client, "leader", s->ctl->timeout_ms,
                             ctl_deadline(s->ctl->timeout_ms), &s->probe_id, e);
 }
@@ -71,7 +73,8 @@ static int take_reply(struct stream *s, const struct admin_reply *reply, json_t 
                                   s->ctl->socket);
 }
 
-/* Take all replies that have arrived. */
+/* Handles all replies that have arrived, and leaves the newest state in `*state`. Returns 0 or a
+ * negative code. */
 static int receive(struct stream *s, json_t **state, struct ctl_error *e)
 {
     struct admin_reply reply;

@@ -14,7 +14,7 @@
 
 struct stream {      /* the caller sets the first three fields, and closes ctl->client at the end */
     struct ctl *ctl; /* borrowed; ctl->client is the connection, NULL if there is none */
-    const char *lock;    /* borrowed; NULL: it follows the leader */
+    const char *lock;    /* borrowed; NULL to follow the leader */
     uint64_t silence_ms; /* after this time without an answer raftd counts as lost */
     uint64_t watch_id, probe_id;
     bool probe_open;
@@ -25,11 +25,13 @@ struct stream {      /* the caller sets the first three fields, and closes ctl->
     struct retry retry;
 };
 
-/* Connect, receive and probe as far as possible at once. 0, and the caller owns the newest state
- * (NULL: there is no news); or why the connection was lost, or an attempt failed. */
+/* Connects, receives and probes as far as that is possible without blocking. Returns 0 and sets
+ * `*state` to the newest state, which the caller owns, or to NULL if there is no new one. Returns a
+ * negative code if the connection was lost or an attempt to connect failed. */
 int stream_step(struct stream *s, json_t **state, struct ctl_error *e);
 
-/* Call stream_step() when ctl->client is readable, and at the deadline. */
+/* Returns the time at which stream_step() has to be called next. Also call it when ctl->client is
+ * readable. */
 uint64_t stream_deadline(const struct stream *s);
 
 #endif
