@@ -1,11 +1,11 @@
-/* commands.h - `history --all` and `report`: what has happened, for the morning after. Threads:
- * one. */
+/* commands.h - `history --all` and `report`, which show what has happened after an incident.
+ * Threads: one. */
 #ifndef RAFTD_RAFTCTL_HISTORY_COMMANDS_H
 #define RAFTD_RAFTCTL_HISTORY_COMMANDS_H
 
 #include "client/command.h"
 
-fill_fn timeline_fill; /* these two are for `history`, with and without --all */
+fill_fn timeline_fill; /* these three are for `history`, with and without --all */
 call_fn timeline_ask;
 render_fn timeline_render;
 run_fn report_run;

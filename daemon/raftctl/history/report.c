@@ -1,5 +1,6 @@
-/* `report`: one file for a bug report. Each part is the output of another process with a time
- * limit, so a part that fails or hangs costs no other part. */
+/* report.c - the command `report`, which writes one file for a bug report. Each part is the output
+ * of another process with a time limit, so a part that fails or hangs does not affect the
+ * others. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -30,17 +31,17 @@ enum {
 struct report {
     struct ctl *ctl;
     const struct invocation *inv;
-    char self[PATH_MAX]; /* this program */
+    char self[PATH_MAX]; /* the path of this program */
     int fd, code;        /* the file, and the first error of a write */
-    json_t *units;       /* names, in which applications with rights run */
-    json_t *missing;     /* sentences */
+    json_t *units;       /* names of the systemd units in which privileged applications run */
+    json_t *missing;     /* one sentence for each thing that the report lacks */
 };
 
 struct part {
     const char *title;
     const char *words[WORDS_MAX]; /* its command line */
     size_t count;
-    bool (*keeps)(const char *line); /* NULL: all lines */
+    bool (*keeps)(const char *line); /* filters the output; NULL keeps all lines */
 };
 
 static void add_word(struct part *p, const char *word)
@@ -113,7 +114,9 @@ static void filter_lines(struct buf *text, bool (*keeps)(const char *line))
     *text = kept;
 }
 
-/* Drops whole lines at the beginning, because a secret is not recognised in a part of its line. */
+/* Drops the beginning of `text`, so that at most `size` bytes remain, and returns true if it has
+ * dropped anything. Only whole lines are dropped, because a secret would not be recognised in a
+ * partial line. */
 static bool keep_end(struct buf *text, size_t size)
 {
     const uint8_t *end =
@@ -125,7 +128,8 @@ static bool keep_end(struct buf *text, size_t size)
     return end != NULL;
 }
 
-/* Runs the command of a part to its end. False: the beginning of its output was dropped. */
+/* Runs the command of a report part to its end, and collects its output in `text`. Returns false if
+ * the output was too long, so that its beginning was dropped. */
 static bool run_part(const struct report *r, const struct part *p, struct runner *run,
                      struct buf *text)
 {
@@ -150,7 +154,8 @@ static bool run_part(const struct report *r, const struct part *p, struct runner
     return is_whole;
 }
 
-/* Writes the output of a command, and notes what it lacks. False: the command has failed. */
+/* Runs the command of a part, writes its output to the report, and records what is missing. Returns
+ * false if the command has failed. */
 static bool write_part(struct report *r, const struct part *p)
 {
     struct buf text = BUF_INIT, why = BUF_INIT;
@@ -193,7 +198,8 @@ static void write_view(struct report *r, const char *title, const char *const *w
     (void)write_part(r, &p);
 }
 
-/* Adds the unit of a process to the list. That is the first service in its control group. */
+/* Adds the systemd unit of a process to `r->units`. The unit is the first service in the process's
+ * control group. */
 static void note_unit(struct report *r, json_int_t pid)
 {
     char path[64], groups[4096] = "";
@@ -216,7 +222,8 @@ static void note_unit(struct report *r, json_int_t pid)
     }
 }
 
-/* Asks raftd for the processes of its applications. False: raftd does not answer. */
+/* Asks raftd for the processes of its applications, and collects their units in `r->units`. Returns
+ * false if raftd does not answer. */
 static bool find_units(struct report *r)
 {
     struct admin_request req = {.command = "application-pids", .timeout_ms = view_timeout(r)};
@@ -235,7 +242,8 @@ static bool find_units(struct report *r)
     return answers;
 }
 
-/* The table of the locks has their values, which can be hidden only in JSON. */
+/* Writes the output of raftctl's status commands to the report. The locks are included only as
+ * JSON, because their values cannot be hidden in the table. */
 static void write_views(struct report *r)
 {
     write_view(r, "raftctl version", WORDS("version"));
@@ -262,7 +270,8 @@ static bool is_setting(const char *line)
     return line[0] != '#';
 }
 
-/* raftd is installed in sbin, which may not be in the PATH. */
+/* Writes the output of `raftd --dump-config` to the report. raftd is searched beside raftctl first,
+ * because it is installed in sbin, which may not be in the PATH. */
 static void write_settings(struct report *r)
 {
     struct part p = {.title = "the settings", .keeps = is_setting};
@@ -288,8 +297,9 @@ static struct part journal(const char *title)
     return p;
 }
 
-/* With --unit, journalctl adds systemd's lines about a unit, and those about its core dumps. It
- * fails if the journal has no such unit, as when raftd runs in a unit with another name. */
+/* Writes the journal of raftd's units and of --unit to the report. journalctl's --unit includes
+ * systemd's lines about a unit and its core dumps, but fails if the journal has no such unit. Then
+ * raftd's own lines are used, because it may run in a unit with another name. */
 static void write_units(struct report *r)
 {
     struct part p = journal("the journal of raftd's units, and of --unit");
@@ -305,8 +315,9 @@ static void write_units(struct report *r)
     }
 }
 
-/* raftctl logs a failed check in the unit of its application, which may have ended since. What an
- * application prints itself may be private, so that needs --unit. */
+/* Writes raftctl's journal lines, and systemd's lines about the applications' units, to the report.
+ * raftctl logs a failed check in its application's unit, which may have ended since. An
+ * application's own output may be private, so it is included only with --unit. */
 static void write_applications(struct report *r)
 {
     struct part p = journal("the journal of raftctl, and systemd's lines about the applications");
@@ -398,7 +409,8 @@ static void name_file(const struct utsname *host, char *out, size_t size)
     (void)snprintf(out, size, "raftd-report-%s-%s.txt", host->nodename, stamp);
 }
 
-/* The file has to be new, because an existing one may be a link, or readable by other users. */
+/* Runs the command `report`. The file has to be new, because an existing one may be a link, or
+ * readable by other users. */
 int report_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct report r = {.ctl = ctl, .inv = inv};

@@ -5,7 +5,8 @@
 
 #include "base/buf.h"
 
-/* Appends the lines of `text` without them. It changes `text`. */
+/* Appends the lines of `text` to `out`, with possible passwords replaced by "hidden". Zero bytes in
+ * `text` are overwritten. */
 void secrets_hide(struct buf *text, struct buf *out);
 
 #endif

@@ -1,4 +1,5 @@
-/* `history --all`: the problems, the failures, the orders and the changes of the leader in one order of time. */
+/* timeline.c - `history --all`: problems, failures, audit records and changes of the leader in one
+ * chronological list. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -35,7 +36,8 @@ static bool is_outage(const json_t *problem)
            answer_is(problem, "code", "lock_down");
 }
 
-/* The summary is the problem's text from when it began, so a reported cause says more. */
+/* Appends a sentence about a past or current problem and its duration. A reported cause is
+ * preferred to the summary, which is only the problem's text from when it began. */
 static void put_problem(const json_t *answer, const json_t *problem, struct buf *out)
 {
     const bool has_ended = json_is_integer(json_object_get(problem, "until_ms"));
@@ -122,7 +124,7 @@ static void put_change(const json_t *answer, const json_t *change, struct buf *o
 
 static const struct {
     const char *field, *time;
-    const char *kind; /* NULL: the severity of the row */
+    const char *kind; /* NULL to use the row's severity */
     void (*put)(const json_t *answer, const json_t *row, struct buf *out);
 } sources[] = {{"orders", "at_ms", "order", put_order},
                {"changes", "at_ms", "leader", put_change},
@@ -168,7 +170,8 @@ static void drop_older(json_t *rows, const char *time, uint64_t begin_ms)
     }
 }
 
-/* raftctl applies --since to the answer, so that the option also works with an older raftd. */
+/* Sends the request of `history`, and removes the events before --since from the answer. raftctl
+ * does that itself, so that the option also works with an older raftd. */
 int timeline_ask(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                  struct ctl_error *e)
 {
