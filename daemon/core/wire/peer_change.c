@@ -27,7 +27,7 @@ SAME(RAFT_VOTER, RAFTD__PEER__ROLE__VOTER);
 #define CHANGE_FIELDS(X)                                                                           \
     X(incarnation)                                                                                 \
     X(seq)                                                                                         \
-    X(id) X(replaces) X(term) X(learner) X(no_wait) X(force) X(patience_ms) X(grace_ms) X(no_pin)
+    X(id) X(replaces) X(term) X(learner) X(no_wait) X(force) X(grace_ms) X(no_pin)
 
 static bool change_is_valid(const Raftd__Peer__Change *m)
 {
@@ -47,6 +47,7 @@ void peer_change_encode(const struct peer_change *c, struct buf *out)
     struct peer_change copy = *c;
 
     COPY_FIELDS(CHANGE_FIELDS, &m, c);
+    m.patience_ms = c->patience_ms;
     m.kind = (Raftd__Peer__ChangeKind)c->kind;
     m.address = field_mended(copy.address, sizeof copy.address);
     m.name = field_mended(copy.name, sizeof copy.name);
@@ -62,6 +63,7 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
     }
     struct peer_change *c = mem_zalloc(sizeof *c);
     COPY_FIELDS(CHANGE_FIELDS, c, m);
+    c->patience_ms = m->patience_ms;
     c->kind = (enum peer_change_kind)m->kind;
     field_copy_text(&m->address, c->address);
     field_copy_text(&m->name, c->name);

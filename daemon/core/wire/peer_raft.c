@@ -34,8 +34,7 @@ SAME(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
 /* clang-format off */
 #define RAFT_FIELDS(X) \
     X(from) X(to) X(term) X(seq) X(stamp) X(session) X(index) X(log_term) X(chain) \
-    X(commit) X(hint) X(reject) X(transfer) X(hold_ms) X(offset) X(done) \
-    X(motive) X(subject) X(moves)
+    X(commit) X(hint) X(reject) X(transfer) X(hold_ms) X(offset) X(done) X(moves)
 /* clang-format on */
 
 static bool head_is_valid(const Raftd__Peer__Raft *m)
@@ -152,6 +151,8 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     m.type = (Raftd__Peer__RaftType)msg->type;
     m.cluster = field_uuid(&msg->cluster);
     COPY_FIELDS(RAFT_FIELDS, &m, msg);
+    m.motive = msg->motive;
+    m.subject = msg->subject;
     m.early = true; /* a member of 0.9.0 takes part in an early election only with this flag */
     if (msg->entries_count > 0) {
         payload = entries_describe(msg, &m, &memory);
@@ -201,6 +202,8 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
     out->raft = (struct raft_msg){
         .type = (enum raft_msg_type)m->type,
         .cluster = field_copy_uuid(&m->cluster),
+        .motive = m->motive,
+        .subject = m->subject,
         .data = (int)m->type == RAFT_MSG_SNAPSHOT
                     ? field_copy_blob(frame->payload, frame->payload_size)
                     : NULL,
