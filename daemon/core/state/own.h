@@ -4,12 +4,14 @@
  * They are written, stored and replicated like all keys, so they need no new level. Lists, ranges,
  * watches, counts and the keys of a lease leave them out. Only state_get() finds them.
  *
- * - lease-ID-0, OWN_MEMBER: written when a lock candidate enters or renews.
+ * These keys describe a lock candidate, and are deleted when its lease ends:
+ * - lease-ID-0, OWN_MEMBER: written when the candidate enters or renews.
  * - lease-ID-1, OWN_EVICTED: written by `evict`, `recover` and `restore`.
  * - lease-ID-2, OWN_ASKED: written by a planned move.
- * - lease-ID-3, OWN_CHOSEN: written by a planned move or a candidate; lasts until its work runs.
- * - note-HASH-ID-, a status record (notes.h): written when a candidate enters or renews.
- * The keys above end with the lease ID.
+ * - lease-ID-3, OWN_CHOSEN: written by a planned move or the candidate, until its work runs.
+ * - note-HASH-ID-, a status record (notes.h): written when the candidate enters or renews.
+ *
+ * The other keys are:
  * - leaving-N: written when member N is being removed; ends with the command's lease.
  * - pause-NAME (pauses.h): written by `pause`, and deleted by `resume`.
  * - forgot-NAME (forgotten.h): written by `forget`; lasts until newer records displace it.

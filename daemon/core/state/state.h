@@ -117,7 +117,7 @@ void state_skip(struct state *s, uint64_t index, uint64_t term);
  * rows may not exist. */
 void state_forget(struct state *s, uint32_t node, struct state_rows *rows);
 
-/* Looks up the result of a request that was already applied. Returns false if the request is not in
+/* Finds the result of a request that was already applied. Returns false if the request is not in
  * its origin's window of recent results. */
 bool state_recall(const struct state *s, const struct request_id *id, struct state_result *result);
 
