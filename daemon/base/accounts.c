@@ -16,7 +16,8 @@ struct search {
     size_t size;
 };
 
-/* 0, or an errno. ERANGE: the entry needs more space. */
+/* Looks up one user or group. Returns 0 or an errno; ERANGE means that the entry needs more
+ * space. */
 typedef int search_fn(const struct search *s, struct account *out);
 
 static int search_user(const struct search *s, struct account *out)

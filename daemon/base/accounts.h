@@ -17,11 +17,12 @@ struct account {
     gid_t group; /* of a user: its primary group */
 };
 
-/* These two search by `name`, or by `id` if `name` is NULL. */
+/* These look up a user or a group by `name`, or by `id` if `name` is NULL. */
 int accounts_user(const char *name, uid_t id, struct account *out);
 int accounts_group(const char *name, gid_t id, struct account *out);
 
-/* All groups of a user. The caller frees them with mem_free(). */
+/* Returns the ids of all groups of a user, and their number in `count`. The caller frees the array
+ * with mem_free(). */
 gid_t *accounts_groups_of(const struct account *user, uint32_t *count);
 
 #endif

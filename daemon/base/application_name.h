@@ -17,7 +17,7 @@ enum {
     "this member has too many names of applications: it takes 12, and 4 more of users with "       \
     "rights or of [cluster] applications. Stop one, or give workers the same name"
 
-/* Each name of a unit is one. */
+/* Returns true if the text is a valid application name. Every name of a systemd unit is valid. */
 static inline bool application_is_name(const char *text, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
@@ -31,14 +31,15 @@ static inline bool application_is_name(const char *text, size_t size)
 }
 
 struct application_list { /* [cluster] applications */
-    bool is_set;          /* only these count, and each one is expected */
+    bool is_set;          /* only the listed applications count, and each of them is expected */
     uint32_t count;
     char names[APPLICATION_NAMES_MAX][APPLICATION_NAME_SIZE];
 };
 
 enum { APPLICATION_LIST_UNSET = 1, APPLICATION_LIST_NONE = 3 };
 
-/* The same for each order of the names, and never 0. It is in the peer protocol. */
+/* Returns a hash of the list that does not depend on the order of the names, and is never 0. It is
+ * part of the peer protocol. */
 static inline uint32_t application_list_hash(const struct application_list *list)
 {
     uint32_t sum = list->is_set ? APPLICATION_LIST_NONE : APPLICATION_LIST_UNSET;

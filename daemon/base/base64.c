@@ -20,7 +20,7 @@ static const char pairs[1 << 12][2] = {
     ROWS_8('w', 'x', 'y', 'z', '0', '1', '2', '3'), ROWS_8('4', '5', '6', '7', '8', '9', '+', '/'),
 };
 
-/* Of each digit in both alphabets. */
+/* The value of each digit, in both alphabets. */
 #define NO (-1)
 #define NO_16 NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO, NO
 static const int32_t values[256] = {
@@ -73,7 +73,8 @@ void base64_encode(const void *data, size_t size, struct buf *out)
     }
 }
 
-/* Decodes groups of four digits, up to the first other character. Returns how many. */
+/* Decodes whole groups of four base64 digits, up to the first other character. Returns the number
+ * of groups. */
 static size_t decode_groups(const uint8_t *from, size_t size, uint8_t *to)
 {
     size_t count = 0;

@@ -5,10 +5,12 @@
 #include "base/buf.h"
 
 void base64_encode(const void *data, size_t size, struct buf *out);
-/* Reads the standard and the URL-safe alphabet, padded or not, and skips line ends. False: the text
- * is not base64, and nothing was appended. */
+/* Decodes base64 and appends the bytes to `out`. Accepts the standard and the URL-safe alphabet,
+ * padded or not, and skips line ends. Returns false, and appends nothing, if the text is not
+ * base64. */
 bool base64_decode(const char *text, size_t size, struct buf *out);
-/* The same into memory with room for base64_decoded_max() bytes. */
+/* Like base64_decode(), but writes to `to`, which must have space for base64_decoded_max()
+ * bytes. */
 bool base64_decode_to(const char *text, size_t size, uint8_t *to, size_t *to_size);
 size_t base64_encoded_size(size_t size);
 size_t base64_decoded_max(size_t size);

@@ -32,7 +32,7 @@ void buf_reserve(struct buf *b, size_t more)
     }
 }
 
-/* Inlined, so that the copy of a number is one instruction. */
+/* Appends bytes to the buffer. It is inline, so that copying a number takes one instruction. */
 static inline void put(struct buf *b, const void *data, size_t size)
 {
     buf_reserve(b, size);

@@ -30,15 +30,17 @@ void buf_put_hex(struct buf *b, const uint8_t *data, size_t size);
 void buf_printf(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void buf_vprintf(struct buf *b, const char *format, va_list args)
     __attribute__((format(printf, 2, 0)));
-/* The same for the reason of a failure. Returns `code`. */
+/* Appends the formatted reason for a failure to `why`, and returns `code`. */
 int buf_fail(struct buf *why, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void buf_drop(struct buf *b, size_t size); /* removes the first bytes */
 const char *buf_str(struct buf *b); /* the bytes with a NUL, which is not counted in `size` */
 
-/* Decimal digits without printf(), which would take a tenth of the time of a read. */
+/* number_format() writes decimal digits without printf(), which would take a tenth of the time of a
+ * read request. */
 enum { NUMBER_DIGITS_MAX = 20 };
-size_t number_format(uint64_t number, char digits[NUMBER_DIGITS_MAX]); /* how many; no NUL */
+/* returns the length; no NUL */
+size_t number_format(uint64_t number, char digits[NUMBER_DIGITS_MAX]);
 
 struct cursor {
     const uint8_t *data;
@@ -54,7 +56,8 @@ uint64_t cursor_u64(struct cursor *c);
 const uint8_t *cursor_bytes(struct cursor *c, size_t size); /* borrowed; NULL when bad */
 void cursor_copy(struct cursor *c, void *out, size_t size); /* copies nothing when bad */
 
-/* Append a text, with \uXXXX for the control characters beyond ASCII. JSON keeps its meaning. */
+/* Appends a text, with \uXXXX in place of the control characters beyond ASCII. JSON text keeps its
+ * meaning. */
 void buf_put_visible(struct buf *out, const uint8_t *p, size_t size);
 
 #endif

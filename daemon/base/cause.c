@@ -69,7 +69,7 @@ static bool is_of_unit(const struct cause *c)
     return c->code >= CAUSE_UNIT_FAILED && c->code <= CAUSE_UNIT_STOPPED;
 }
 
-/* Returns what `value` means. For a unit, systemd's result decides that. */
+/* Returns what the cause's `value` means. For a failed unit, that depends on systemd's result. */
 static enum value_kind value_kind_of(const struct cause *c)
 {
     if (c->code != CAUSE_UNIT_FAILED || !c->value) {
@@ -81,7 +81,8 @@ static enum value_kind value_kind_of(const struct cause *c)
     return strcmp(c->result, "exit-code") == 0 ? VALUE_STATUS : VALUE_NONE;
 }
 
-/* systemd exits with these statuses if it cannot set up a process: see systemd.exec(5). */
+/* Appends an explanation if `status` is one with which systemd exits when it cannot set up a
+ * process; see systemd.exec(5). */
 static void put_systemd_status(uint32_t status, struct buf *out)
 {
     enum { FIRST = 200, EXEC = 203, LAST = 245 };
@@ -231,8 +232,8 @@ static void take_text(struct cursor *in, char *field, size_t size)
     cause_copy_text(field, size, cursor_over(text, in->bad ? 0 : length));
 }
 
-/* Any local user can report a cause, and these fields go into public sentences. So each has to be
- * a single word, as the name of a unit is. */
+/* Decodes a text field, and clears it unless it is a single word like the name of a unit. Any local
+ * user can report a cause, and these fields appear in public messages. */
 static void take_word(struct cursor *in, char *field, size_t size)
 {
     take_text(in, field, size);

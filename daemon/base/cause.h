@@ -72,14 +72,15 @@ void cause_put_text(const struct cause *c, const char *member, struct buf *out);
 
 /* Adds the fields of the cause to an open JSON object. `output` is added only if `is_privileged`. */
 void cause_put_fields(struct jw *j, const struct cause *c, const char *member, bool is_privileged);
-/* Writes those fields as an object, or null if `c` is NULL or has no code. */
+/* Writes the cause as a JSON object under `key`, or null if `c` is NULL or has no code. */
 void cause_put_json(struct jw *j, const char *key, const struct cause *c, const char *member,
                     bool is_privileged);
 
-/* The one encoding for the protocols, the log and files: at most CAUSE_ENCODED_MAX bytes. */
+/* Appends the binary encoding of a cause, at most CAUSE_ENCODED_MAX bytes. The protocols, the log
+ * and files all use this encoding. */
 void cause_encode(const struct cause *c, struct buf *out);
-/* Accepts any bytes, and returns a cause that is safe to show. If they end too early, `in->bad` is
- * set and the cause is empty. */
+/* Decodes a cause from untrusted bytes, and returns one that is safe to show. If the bytes end too
+ * early, `in->bad` is set and the cause is empty. */
 struct cause cause_decode(struct cursor *in);
 
 #endif

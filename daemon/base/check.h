@@ -8,10 +8,12 @@
 
 #define rd_assert(expr) ((expr) ? (void)0 : check_fail(#expr, __FILE__, __LINE__, __func__))
 
-/* Called once, by the thread whose check failed. Writes one line about the process into `text`. */
+/* Writes one line about the state of the process into `text`. It is called once, by the thread
+ * whose assertion failed. */
 typedef void check_context_cb(void *arg, char *text, unsigned text_size);
 
-/* Sets the callback; NULL removes it. Loop thread, at start. */
+/* Sets the callback that describes the process after a failed assertion; NULL removes it. Call it
+ * at startup, on the loop thread. */
 void check_set_context(check_context_cb *cb, void *arg);
 
 [[noreturn]] void check_fail(const char *expr, const char *file, int line, const char *function);

@@ -5,7 +5,7 @@
 
 #include "base/mono.h"
 
-#define CLIENT_LIMIT_DESCRIPTORS "raise LimitNOFILE of the service" /* an advice */
+#define CLIENT_LIMIT_DESCRIPTORS "raise LimitNOFILE of the service" /* advice for the operator */
 
 struct client_limit {
     const char *name, *advice;
@@ -13,11 +13,12 @@ struct client_limit {
     mono_ms reached_until; /* a minute after it was last reached */
 };
 
-/* Logs a warning, unless the limit was reached in the last minute already. */
+/* Records that the limit was reached. Logs a warning under the given module name, unless the limit
+ * was already reached in the last minute. */
 void client_limit_reach(struct client_limit *limit, const char *room, mono_ms now);
 
-/* How many of the process's descriptors are for clients that stay. The rest is kept for members,
- * files and commands. */
+/* Returns how many of the process's descriptors long-lived clients may use. The rest is kept for
+ * members, files and commands. */
 uint64_t client_limit_descriptors(uint64_t descriptors);
 
 #endif

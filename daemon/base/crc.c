@@ -4,8 +4,8 @@
 #include <string.h>
 #include <sys/auxv.h>
 
-/* For processors without the instruction: four bits at a time, with a small table. The
- * polynomial is 0x82f63b78 (reflected). Row n is n after four steps. */
+/* Computes CRC32C four bits at a time with a small table, for processors without the instruction.
+ * The polynomial is 0x82f63b78 (reflected). Entry n is n after four steps. */
 static uint32_t crc_table(uint32_t crc, const uint8_t *p, size_t size)
 {
     static const uint32_t table[16] = {0x00000000U, 0x105ec76fU, 0x20bd8edeU, 0x30e349b1U,
@@ -43,7 +43,8 @@ __attribute__((target("sse4.2"))) static uint32_t crc_instruction(uint32_t crc, 
 #elif defined(__aarch64__)
 #define HAS_INSTRUCTION() (getauxval(AT_HWCAP) & HWCAP_CRC32)
 
-/* In assembly, because gcc and clang name the builtins and their target differently. */
+/* Computes CRC32C with ARM's instructions. It uses assembly, because gcc and clang name the
+ * builtins and their target differently. */
 static uint32_t crc_instruction(uint32_t crc, const uint8_t *p, size_t size)
 {
     for (; size >= 8; size -= 8, p += 8) {

@@ -6,13 +6,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* CRC32C (Castagnoli) of bytes, continuing from `crc` (0 to begin). "123456789" -> e3069283. */
+/* Returns the CRC32C (Castagnoli) of the bytes, continuing from `crc` (0 to begin). "123456789"
+ * gives e3069283. */
 uint32_t crc32c(uint32_t crc, const void *data, size_t size);
 
-/* 64-bit hash of bytes with a seed. It is stored on disk, so it must never change. */
+/* Returns a seeded 64-bit hash of the bytes. Results are stored on disk, so the algorithm must
+ * never change. */
 uint64_t hash64(uint64_t seed, const void *data, size_t size);
 
-/* Adds a number to a hash. It must never change either. */
+/* Mixes a number into a hash, and returns the new hash. Results are stored, so the algorithm must
+ * never change. */
 uint64_t hash64_mix(uint64_t hash, uint64_t value);
 
 #endif

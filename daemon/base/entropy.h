@@ -4,7 +4,8 @@
 
 #include <stddef.h>
 
-/* At most 256 bytes, so that no signal can shorten the result. */
+/* Fills `out` with random bytes from the kernel. `size` must be at most 256, so that no signal can
+ * shorten the result. */
 void entropy_fill(void *out, size_t size);
 
 #endif

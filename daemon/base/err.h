@@ -52,7 +52,7 @@
     X(RD_EFORMAT, 1110, "data_format", 1, "data of another version of raftd")                      \
     X(RD_ENO_ADDRESS, 1111, "no_address", 1, "an address to listen on is not available")           \
     X(RD_EWOULD_STOP_SERVICE, 1114, "would_stop_service", 6, "a service could run nowhere")        \
-    /* Each entrance sends these as one of the codes above. */                                     \
+    /* Each front end sends these as one of the codes above. */                                    \
     X(RD_ETOO_MANY, 1112, "too_many", 1, "too many streams or answers are open")                   \
     X(RD_ENO_USER, 1113, "no_user", 8, "the credentials are missing or wrong")
 
@@ -74,16 +74,16 @@ enum {
 #define RD_REBUILD_NODE                                                                            \
     "rebuild this node: raftctl remove-server, reset --force, add-server; see raftd-recovery(7)"
 
-/* Stable snake_case name of a code (0, -errno or negative RD_E...); never NULL. */
+/* Returns the stable snake_case name of a code (0, -errno or negative RD_E...), never NULL. */
 const char *err_name(int code);
 
-/* One sentence for people; never NULL. */
+/* Returns a readable description of an error code, never NULL. */
 const char *err_text(int code);
 
-/* Exit status of raftctl for a result code. */
+/* Returns raftctl's exit status for a result code. */
 int err_exit_ctl(int code);
 
-/* Exit status of raftd if it ends because of a code. */
+/* Returns raftd's exit status if it ends because of this code. */
 int err_exit_daemon(int code);
 
 #endif

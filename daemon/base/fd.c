@@ -48,7 +48,7 @@ int stdfd_ensure(void)
         if (fcntl(fd, F_GETFD) >= 0) {
             continue;
         }
-        /* The lowest free number is taken: this one. */
+        /* open() returns the lowest free number, which is `fd`. */
         if (open("/dev/null", (fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) | O_CLOEXEC) < 0) {
             return -errno;
         }
@@ -71,8 +71,9 @@ int stdfd_open_own(int fd)
                : -1;
 }
 
-/* Writes to a file that cannot be opened again. A pipe that poll() reports takes PIPE_BUF bytes,
- * unless another process fills it first. Since Linux 6.4, RWF_NOWAIT closes that gap. */
+/* Writes at most PIPE_BUF bytes if poll() reports that `fd` is writable, for a file that cannot be
+ * opened again as non-blocking. Another process could fill a pipe in between; since Linux 6.4,
+ * RWF_NOWAIT closes that gap. */
 static ssize_t write_if_ready(int fd, const void *data, size_t size)
 {
     if (poll(&(struct pollfd){.fd = fd, .events = POLLOUT}, 1, 0) <= 0) {

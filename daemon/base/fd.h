@@ -5,28 +5,29 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-/* Continues after a short write or a signal. */
+/* Writes all `size` bytes, continuing after a short write or a signal. */
 int fd_write_all(int fd, const void *data, size_t size);
 
 /* Makes the names in a directory durable. `at` and `path` are as for openat(). */
 int fd_sync_dir(int at, const char *path);
-/* Does nothing if `fd` is negative. It reports no error, so a written file needs a sync first. */
+/* Closes `fd` unless it is negative. Errors are ignored, so sync a written file first. */
 void fd_close(int fd);
 
-/* If a program is started with descriptor 0, 1 or 2 closed, the next file that it opens gets that
- * number, and log lines could end up in a database. So call this first, before other threads exist.
+/* Opens /dev/null for each of the descriptors 0, 1 and 2 that is closed. Otherwise the next opened
+ * file would get that number, and log lines could end up in a database. Call this first, before
+ * other threads exist. Returns 0, or -errno if one is still closed.
  *
- * Opens /dev/null for those that are closed: for writing as standard input, for reading as the
- * others. So their use still fails, as it would with a closed descriptor. A program that this
- * process executes finds them closed. 0; -errno: one is still closed. */
+ * Standard input is opened for writing and the others for reading, so their use still fails. A
+ * program that this process executes finds them closed. */
 int stdfd_ensure(void);
 
-/* Opens the pipe or terminal of descriptor 1 or 2 again, with O_NONBLOCK. That flag belongs to the
- * open file, which other programs may share. -1: it is another kind of file, or another user's. */
+/* Opens the pipe or terminal behind descriptor 1 or 2 again, with O_NONBLOCK. Setting that flag on
+ * the original would affect other programs that share it. Returns the new descriptor, or -1 for
+ * another kind of file or another user's. */
 int stdfd_open_own(int fd);
 
-/* Writes what descriptor 1 or 2 takes without a wait for its reader. Returns the number of bytes,
- * or -1 with errno, which is EAGAIN if it is full. Async-signal-safe. */
+/* Writes as much to descriptor 1 or 2 as it takes without blocking. Returns the number of bytes, or
+ * -1 with errno, which is EAGAIN if it is full. Async-signal-safe. */
 ssize_t stdfd_write_now(int fd, const void *data, size_t size);
 
 #endif

@@ -1,7 +1,7 @@
 /* instance.h - what `raftctl exec` and `raftctl lock` report about their instance of a service.
  *
  * Both report the same facts, so that raftd does not have to infer them from timestamps. The facts
- * change only when something happens, because each change in a lock's note costs a write.
+ * change only when something happens, because each change in a lock's status record costs a write.
  *
  * Pure. Threads: any. Ownership: plain data. All zeros: the client has reported nothing. */
 #ifndef RAFTD_BASE_INSTANCE_H
@@ -37,8 +37,8 @@ struct instance_facts { /* it has no padding */
 };
 
 void instance_encode(const struct instance_facts *f, struct buf *out);
-/* Accepts any bytes, and ignores those that a later release has appended. The result is empty if
- * the bytes end too early. */
+/* Decodes an instance's facts from untrusted bytes, and ignores fields that a later release has
+ * appended. The result is empty if the bytes end too early. */
 struct instance_facts instance_decode(struct cursor in);
 
 #endif

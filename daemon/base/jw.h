@@ -17,8 +17,8 @@ struct jw {
 };
 
 struct jw jw_begin(struct buf *out);
-struct jw jw_open(struct buf *out);   /* the same, and begins an object */
-struct jw jw_reopen(struct buf *out); /* adds to the object at its end, which has a field */
+struct jw jw_open(struct buf *out);   /* like jw_begin(), and opens an object */
+struct jw jw_reopen(struct buf *out); /* reopens the non-empty object at the end of `out` */
 void jw_object(struct jw *j, const char *key);
 void jw_object_end(struct jw *j);
 void jw_array(struct jw *j, const char *key);
@@ -32,7 +32,8 @@ void jw_null(struct jw *j, const char *key);
 void jw_str(struct jw *j, const char *key, const char *v);         /* NULL writes null */
 void jw_str_or_null(struct jw *j, const char *key, const char *v); /* NULL or "" writes null */
 void jw_strn(struct jw *j, const char *key, const void *v, size_t size);
-/* "key": text if the bytes are UTF-8, else "key_base64": base64 */
+/* Writes bytes as a string under "key" if they are UTF-8, and otherwise as base64 under
+ * "key_base64". */
 void jw_bytes(struct jw *j, const char *key, const void *v, size_t size);
 
 #endif

@@ -42,7 +42,8 @@ static void put_last(struct last_line *l, const char *text)
     l->size += size;
 }
 
-/* For a JSON string. A character that needs more than a backslash becomes a question mark. */
+/* Appends text escaped for a JSON string. A character that needs more than a backslash becomes a
+ * question mark. */
 static void put_last_escaped(struct last_line *l, const char *text)
 {
     bool utf8 = utf8_is_valid(text, strlen(text));

@@ -5,18 +5,20 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-/* Writes to stderr. How many bytes; -1: none. */
+/* Writes text to stderr. Returns the number of bytes written, or -1. */
 typedef ssize_t last_words_put(const void *text, size_t size);
 
-/* Waits, unless stderr is a file that this process opened itself. */
+/* Writes with a plain write(), which may block unless this process has reopened stderr itself. */
 last_words_put last_words_put_plain;
 
-void last_words_name(const char *program); /* a literal, or ""; at first it is "raftd" */
-/* As the log is configured. Before that the line is plain text, and waits until it is read. */
+/* Sets the program name that begins the line: a string literal, or "". The default is "raftd". */
+void last_words_name(const char *program);
+/* Makes the fatal line use the log's format and writer. Until this call it is plain text, and its
+ * write may block. */
 void last_words_init(bool journal, bool json, last_words_put *put);
 
-/* A line without a time. `words` has no newline and is shorter than half of PIPE_BUF.
- * Async-signal-safe. */
+/* Prints the last line of a dying process to stderr, without a timestamp. `words` has no newline
+ * and is shorter than half of PIPE_BUF. Async-signal-safe. */
 void last_words_say(const char *words);
 
 #endif

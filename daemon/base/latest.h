@@ -6,7 +6,8 @@
 
 typedef struct cursor latest_key_fn(const void *list, uint32_t number);
 
-/* One flag for each item: true if no later one has its key. The caller frees the array. */
+/* Returns an array with one flag for each item, which is true if no later item has the same key.
+ * The caller frees the array. */
 bool *latest_find(const void *list, uint32_t count, latest_key_fn *key_of);
 
 #endif

@@ -47,7 +47,8 @@ static const struct {
               [LOG_INFO] = {"info", 6},
               [LOG_DEBUG] = {"debug", 7}};
 
-/* systemd passes the device and inode of its journal stream (systemd.exec(5), JOURNAL_STREAM). */
+/* Returns true if stderr is systemd's journal, by comparing its device and inode with
+ * JOURNAL_STREAM (systemd.exec(5)). */
 bool log_stderr_is_journal(void)
 {
     const char *stream = getenv("JOURNAL_STREAM"); /* NOLINT(concurrency-mt-unsafe): at start */
@@ -64,7 +65,8 @@ static ssize_t put_now(const void *text, size_t size)
     return stdfd_write_now(STDERR_FILENO, text, size);
 }
 
-/* The process's own file becomes stderr, so libc and other libraries do not wait either. */
+/* Chooses how to write to stderr without blocking. If possible, stderr is replaced by a private
+ * non-blocking descriptor, so that libc and other libraries do not block either. */
 static void find_way_out(void)
 {
     const int own = stdfd_open_own(STDERR_FILENO);
@@ -143,7 +145,8 @@ static void time_text(char *text, size_t size)
     (void)snprintf(text, size, "%s.%03uZ", date, (unsigned)(wall_ms % 1000));
 }
 
-/* True if it has nothing that could end the value or the line, or control a terminal. */
+/* Returns true if a log value needs no quotes: it has nothing that could end the value or the line,
+ * or control a terminal. */
 static bool is_plain(const char *text)
 {
     for (const char *p = text; *p; p++) {
@@ -165,8 +168,8 @@ static void put_value(struct jw *j, const char *key, const struct log_field *f)
     }
 }
 
-/* Values with blanks, quotes or control bytes are quoted, so a line stays one line. Names and
- * addresses may come from unknown clients. */
+/* Appends a field as " key=value". Values with blanks, quotes or control bytes are quoted so that a
+ * line stays one line, because names and addresses may come from unknown clients. */
 static void put_field_text(struct buf *out, const struct log_field *f)
 {
     struct jw j = jw_begin(out);
@@ -182,7 +185,7 @@ static void put_field_text(struct buf *out, const struct log_field *f)
     }
 }
 
-/* `json` is NULL for a line of text. */
+/* Appends one field to a log line, as JSON, or as text if `json` is NULL. */
 static void put_field(struct buf *line, struct jw *json, const struct log_field *f)
 {
     struct buf field = BUF_INIT;
@@ -245,7 +248,8 @@ static void format_line(struct buf *line, enum log_level level, const char *room
     buf_put_u8(line, '\n');
 }
 
-/* Needs the mutex. */
+/* Writes a line to stderr, and returns true if all of it was written. The caller holds the
+ * mutex. */
 static bool put_line(const struct buf *line)
 {
     ssize_t n = log_state.put(line->data, line->size);
@@ -256,7 +260,8 @@ static bool put_line(const struct buf *line)
     return n == (ssize_t)line->size;
 }
 
-/* Needs the mutex. Ignores the log level, because lines of any level may be missing. */
+/* Logs that lines were dropped, and returns true if that succeeded. It ignores the log level,
+ * because lines of any level may be missing. The caller holds the mutex. */
 static bool tell_dropped(const char *message, ...)
 {
     struct buf line = BUF_INIT;

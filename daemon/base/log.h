@@ -42,23 +42,27 @@ struct log_field {
 #define LOG_END ((struct log_field){LOG_KIND_END, 0, 0, 0})
 
 bool log_stderr_is_journal(void);
-/* Finds out whether stderr is the journal, a pipe, a socket or a terminal. */
+/* Sets the log's level and format, and prepares stderr for non-blocking writes, depending on
+ * whether it is the journal, a pipe, a socket or a terminal. */
 void log_init(enum log_level level, enum log_format format);
-/* After log_init(), and before there is a second thread. If stderr is a file, a thread writes it
- * from now on, and a line waits at most `wait_ms` (log_file.h). A forked child must not log. */
+/* If stderr is a file, starts a thread that writes it, so that a log call waits at most `wait_ms`
+ * (log_file.h). Call it after log_init(), and before there is a second thread. A forked child must
+ * not log afterwards. */
 void log_use_thread(uint32_t wait_ms);
-/* Before the process ends: waits up to 2 s for lines that this thread has not written yet. */
+/* Waits up to 2 s for lines that the log's thread has not written yet. Call it before the process
+ * ends. */
 void log_flush(void);
 [[noreturn]] void log_exit(int status); /* log_flush(), then _exit() */
 void log_set_level(enum log_level level);
-/* From now on, `receiver` gets the message and the fields of each line, up to LOG_END, and nothing is
- * written. Call it before there is a second thread. */
+/* After log_divert(), `receiver` gets the message and the fields (up to LOG_END) of each line, and
+ * nothing is written. Call it before there is a second thread. */
 typedef void log_receiver(const char *message, va_list fields);
 void log_divert(log_receiver *receiver);
 bool log_level_by_name(const char *name, enum log_level *out); /* "info", "WARN" */
 const char *log_level_name(enum log_level level);
 
-/* Room, message, any number of struct log_field, LOG_END. Use the macros below. */
+/* Writes one log line. After the module name and the message come any number of struct log_field,
+ * and LOG_END. Use the macros below. */
 void log_write(enum log_level level, const char *room, const char *message, ...);
 
 #define log_error(...) log_write(LOG_ERROR, __VA_ARGS__, LOG_END)

@@ -21,7 +21,8 @@ static struct {
           .has_lines = PTHREAD_COND_INITIALIZER,
           .is_done = PTHREAD_COND_INITIALIZER};
 
-/* The caller holds the mutex. It is released during the write. */
+/* Writes the buffered lines to stderr. The caller holds the mutex, which is released during the
+ * write. */
 static void write_gathered(void)
 {
     struct buf lines = file.gathered;
@@ -61,7 +62,8 @@ bool log_file_start(uint32_t wait_ms)
            pthread_detach(thread) == 0;
 }
 
-/* The caller holds the mutex. False: the thread still works. */
+/* Waits at most `wait_ms` for the writing thread to become idle, and returns true if it has. The
+ * caller holds the mutex. */
 static bool await_thread(uint32_t wait_ms)
 {
     const struct timespec until = mono_wait_until(wait_ms);

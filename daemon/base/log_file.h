@@ -12,9 +12,10 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-bool log_file_start(uint32_t wait_ms); /* false: stderr is no file, or there is no thread */
-/* As write(). A line that is still in memory counts as written. */
+bool log_file_start(uint32_t wait_ms); /* false if stderr is no file, or the thread cannot start */
+/* Passes a line to the writing thread, and returns as write() does. A line that is still in memory
+ * counts as written. */
 ssize_t log_file_put(const void *text, size_t size);
-void log_file_flush(uint32_t wait_ms); /* waits until no line is outstanding, at most that long */
+void log_file_flush(uint32_t wait_ms); /* waits at most that long for pending lines */
 
 #endif

@@ -15,8 +15,8 @@
 #define MEM_CACHE_BLOCKS 1024
 #endif
 
-/* A change by one thread may overwrite that of another. An exact count would cost a locked
- * instruction for each block. */
+/* The estimate for mem_unused(). One thread may overwrite the update of another, because an exact
+ * count would cost a locked instruction for each block. */
 static _Atomic size_t unused;
 
 size_t mem_unused(void)
@@ -110,7 +110,7 @@ size_t mem_capacity(void *p)
     return p ? malloc_usable_size(p) : 0;
 }
 
-/* A kept block begins with the address of the next one. */
+/* The cached blocks form a list: each begins with the address of the next one. */
 void *mem_cache_take(struct mem_cache *c, size_t size)
 {
     void **block = c->first;

@@ -16,12 +16,14 @@ void *mem_zalloc(size_t size);             /* zeroed */
 void *mem_realloc(void *p, size_t size);   /* p may be NULL */
 void *mem_dup(const void *p, size_t size); /* copy */
 char *mem_strdup(const char *s);
-/* The array of `count` items, with space for one more. It may have moved. */
+/* Grows an array of `count` items, if necessary, so that it has space for one more. Returns the
+ * array, which may have moved. */
 void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size);
 void mem_free(void *p);       /* NULL is allowed */
 size_t mem_capacity(void *p); /* at least the size that was asked for; 0 for NULL */
 
-/* About how many bytes were freed since mem_give_back(), and not allocated again. */
+/* Returns an estimate of the bytes that were freed since mem_give_back(), and not allocated
+ * again. */
 size_t mem_unused(void);
 void mem_note_freed(size_t bytes); /* counts what a library has freed */
 /* Gives the free pages within glibc's heaps to the system. Meanwhile, other threads may have to wait

@@ -15,7 +15,7 @@ static inline uint64_t max_u64(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* With these two, a result of 32 bits needs no cast, so the compiler still reports a wider
+/* The 32-bit versions. Their result needs no cast, so the compiler still reports a wider
  * argument. */
 static inline uint32_t min_u32(uint32_t a, uint32_t b)
 {

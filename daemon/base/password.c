@@ -18,7 +18,8 @@ static bool begins_with(const char *at, const char *end, const char *word)
     return (size_t)(end - at) >= strlen(word) && strncasecmp(at, word, strlen(word)) == 0;
 }
 
-/* Both return `end` if they find nothing. A zero byte counts as one of the characters. */
+/* These return the first position whose character is, or is not, one of `characters`, or `end` if
+ * there is none. A zero byte counts as one of the characters. */
 static const char *find_any(const char *at, const char *end, const char *characters)
 {
     while (at < end && !strchr(characters, *at)) {
@@ -35,8 +36,8 @@ static const char *find_other(const char *at, const char *end, const char *chara
     return at;
 }
 
-/* These forms have a colon before an @, but no password: an address as in mailto:a@b, the digest of
- * an image, and HOST:PORT@ZONE. */
+/* Returns true if the span only resembles the password in user:password@host. Examples are
+ * mailto:a@b, the digest of an image, and HOST:PORT@ZONE. */
 static bool is_lookalike(const char *user, struct span s, const char *end)
 {
     static const char *const schemes[] = {"mailto:", "sip:", "sips:", "xmpp:"};
@@ -50,8 +51,8 @@ static bool is_lookalike(const char *user, struct span s, const char *end)
            (find_other(s.start, s.end, DIGITS) == s.end && find_any(user, s.start, ".") < s.start);
 }
 
-/* Searches one URL, or one word without a scheme. The password ends at the last @, because people
- * do not always escape an @ or a slash in it. */
+/* Returns the span of the password in one URL, or in one word without a scheme, or an empty span.
+ * The password ends at the last @, because people do not always escape an @ or a slash in it. */
 static struct span find_in_address(const char *user, const char *end, bool is_url)
 {
     const char *colon = find_any(user, end, ":/?#[");

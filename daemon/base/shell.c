@@ -17,9 +17,10 @@ static size_t quotable_size(struct cursor name, bool is_portable)
                : 0;
 }
 
-/* A name with a quote or a control character is written as $'a\047b'. Unlike 'a'\''b', that form
- * stays within its quotes even if the log or JSON doubles the backslash. But dash does not know
- * it, so with `is_portable` it is used only for control characters. */
+/* Quotes a name for a shell. One with a quote or a control character is written as $'a\047b',
+ * because unlike 'a'\''b' that form stays within its quotes even if the log or JSON doubles the
+ * backslash. The dash shell does not know it, so with `is_portable` it is used only for control
+ * characters. */
 static struct shell_word quote(struct cursor name, const char *before_dash, bool is_portable)
 {
     bool is_plain = name.left > 0, has_escapes = false;

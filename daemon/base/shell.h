@@ -11,7 +11,8 @@ struct shell_word {
     char text[SHELL_WORD_SIZE]; /* printable UTF-8; "..." if the quoted name is too long */
 };
 
-/* Quotes the name if it needs that. If it begins with a dash, `before_dash` precedes it. */
+/* Returns the name quoted for a shell, if it needs that. If the name begins with a dash,
+ * `before_dash` is put before it. */
 struct shell_word shell_quote(struct cursor name, const char *before_dash);
 
 struct shell_word shell_word(const char *name);    /* the value of an option */

@@ -6,9 +6,9 @@
 
 enum { SIMILAR_WORD_MAX = 40 }; /* bytes */
 
-/* The number of bytes to insert, delete, replace, or swap with a neighbour to turn one word into
- * the other. Each byte beyond SIMILAR_WORD_MAX counts as one, so a very long word is similar to
- * none. */
+/* Returns the edit distance of two words: the number of bytes to insert, delete, replace, or swap
+ * with a neighbour. Each byte beyond SIMILAR_WORD_MAX counts as one edit, so a very long word is
+ * similar to none. */
 uint32_t similar_distance(const char *a, const char *b);
 
 #endif

@@ -14,7 +14,8 @@
 #include "base/minmax.h"
 #include "base/units.h"
 
-/* A path, or '@' and the name of an abstract socket. */
+/* Connects to a Unix datagram socket, given as a path or as '@' and an abstract name. Returns the
+ * descriptor, or -1. */
 static int connect_to(const char *name)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -36,7 +37,8 @@ static int connect_to(const char *name)
     return fd;
 }
 
-/* No other thread changes the environment. */
+/* Returns the value of an environment variable, or NULL. This is safe, because no other thread
+ * changes the environment. */
 static const char *environment(const char *variable)
 {
     return getenv(variable); /* NOLINT(concurrency-mt-unsafe) */
@@ -87,7 +89,8 @@ void systemd_done(struct systemd *s)
     s->fd = -1;
 }
 
-/* -1: the queue is full, or the socket is closed. The loop does not wait. */
+/* Sends a message to systemd without blocking. Returns 0, or -1 if the queue is full or the socket
+ * is closed. */
 static int notify(const struct systemd *s, const char *text)
 {
     return s->fd < 0 || send(s->fd, text, strlen(text), MSG_NOSIGNAL) >= 0 ? 0 : -1;
@@ -103,8 +106,9 @@ void systemd_ready(struct systemd *s)
     }
 }
 
-/* systemd ends the watchdog at a stop, but a ping would start it again. Its time would then replace
- * the longer one of the stop. If the message is lost, systemd may still expect pings. */
+/* Sends STOPPING=1 and ends the watchdog pings, because a ping would restart the watchdog, whose
+ * timeout would replace the longer one of the stop. If the message is lost, the pings continue,
+ * since systemd may still expect them. */
 void systemd_stopping(struct systemd *s)
 {
     if (notify(s, "STOPPING=1") == 0) {
@@ -121,7 +125,7 @@ void systemd_status(struct systemd *s, const char *status)
     }
     (void)snprintf(s->status_last, sizeof s->status_last, "%s", status);
     (void)snprintf(text, sizeof text, "STATUS=%s", s->status_last);
-    /* The status has words of other nodes, and a new line would begin another assignment. */
+    /* The status includes text from other nodes, and a newline would begin another assignment. */
     for (char *end = text; (end = strchr(end, '\n')) != NULL;) {
         *end = ' ';
     }

@@ -17,22 +17,26 @@ struct systemd {
     char status_last[1024]; /* the last status, which is not sent twice */
 };
 
-/* Reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID. */
+/* Connects to systemd's notification socket, and reads NOTIFY_SOCKET, WATCHDOG_USEC and
+ * WATCHDOG_PID for that. */
 void systemd_init(struct systemd *s);
 void systemd_done(struct systemd *s);
-/* The listening sockets that systemd passed with this FileDescriptorName. Returns how many. */
+/* Stores in `fds` the listening sockets that systemd passed with this FileDescriptorName. Returns
+ * how many. */
 uint32_t systemd_sockets(const char *name, int *fds, uint32_t max);
 
 enum { SYSTEMD_READY_WAIT_MS = 5000 };
 
-/* waits while the queue is full, at most SYSTEMD_READY_WAIT_MS */
+/* Reports to systemd that the start is complete. If its queue is full, this waits at most
+ * SYSTEMD_READY_WAIT_MS. */
 void systemd_ready(struct systemd *s);
-void systemd_stopping(struct systemd *s); /* it also ends the pings */
-/* One line for `systemctl status`. Sent if it differs from the last one. */
+void systemd_stopping(struct systemd *s); /* also ends the watchdog pings */
+/* Sends the line that `systemctl status` shows, if it differs from the last one. */
 void systemd_status(struct systemd *s, const char *status);
-/* The start or the stop may take this much longer from now on. */
+/* Asks systemd to allow `more_ms` from now for the start or the stop. */
 void systemd_extend(struct systemd *s, uint32_t more_ms);
-/* Pings if it is time. Returns when the next ping is due; UINT64_MAX: never. */
+/* Pings systemd's watchdog if that is due. Returns when the next ping is due, or UINT64_MAX for
+ * never. */
 mono_ms systemd_watchdog(struct systemd *s, mono_ms now);
 
 #endif

@@ -14,7 +14,8 @@ size_t text_bom_size(const char *text, size_t size)
     return size >= strlen(BOM) && memcmp(text, BOM, strlen(BOM)) == 0 ? strlen(BOM) : 0;
 }
 
-/* UTF-16 begins with its own BOM, or one of the two bytes of its first character is zero. */
+/* Returns true if the text seems to be UTF-16: it begins with that BOM, or exactly one of its first
+ * two bytes is zero. */
 static bool is_utf16(const char *text, size_t size)
 {
     return size >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0 ||
@@ -48,7 +49,7 @@ static size_t find_line_end(struct text_reader *r)
     return r->scanned;
 }
 
-/* Continues after the line that ends at this offset. */
+/* Moves the reader past the line that ends at the offset `end`. */
 static void pass_line(struct text_reader *r, size_t end)
 {
     r->is_skipping = end == r->in->size;

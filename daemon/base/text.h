@@ -66,8 +66,8 @@ const struct text_lookalike *text_lookalike_at(const char *text);
 /* Returns the error of the first look-alike in the first `size` bytes of the string, or NULL. */
 const char *text_find_lookalike(const char *text, size_t size);
 
-/* The same for a name. Only invisible look-alikes count, because a name may contain a curly
- * apostrophe. */
+/* Like text_find_lookalike(), for a name. Only invisible look-alikes count, because a name may
+ * contain a curly apostrophe. */
 const char *text_find_invisible(const char *text, size_t size);
 
 #endif

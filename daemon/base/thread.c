@@ -7,8 +7,8 @@
 #include "base/mem.h"
 #include "base/mono.h"
 
-/* A fault has to reach its handler in the thread that caused it: if that thread blocks the signal,
- * the kernel kills the process. */
+/* Leaves the signals of faults unblocked, because they have to reach their handler in the thread
+ * that caused them. Otherwise the kernel kills the process. */
 int thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *arg)
 {
     sigset_t blocked;
@@ -34,7 +34,7 @@ struct timed_call {
     void *job;
     pthread_mutex_t mutex;
     pthread_cond_t ended;
-    bool is_left; /* by the thread or by its caller. The second to leave frees the call */
+    bool is_left; /* the thread or its caller has left. The second to leave frees the call */
 };
 
 static void timed_call_free(struct timed_call *call)
@@ -45,7 +45,8 @@ static void timed_call_free(struct timed_call *call)
     mem_free(call);
 }
 
-/* Unlocks the mutex. Returns true if the other side has left before. */
+/* Gives up one side's use of a timed call, and unlocks its mutex. Returns true if the other side
+ * has already left, so that the caller has to free it. */
 static bool timed_call_leave(struct timed_call *call)
 {
     const bool is_last = call->is_left;

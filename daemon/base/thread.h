@@ -7,11 +7,13 @@
 #include <pthread.h>
 #include <stdint.h>
 
-/* Starts a thread that leaves the signals to the loop thread. 0, or -errno. */
+/* Starts a named thread with signals blocked, so that the loop thread gets them. Returns 0 or
+ * -errno. */
 int thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void *arg);
 
-/* Calls a function that may block, and waits for it for at most `wait_ms`. The function works on a
- * copy of the job, which replaces the job if it ends in time. False: it has not, and ends by itself. */
+/* Runs a function that may block on a new thread, and waits at most `wait_ms` for it. The function
+ * works on a copy of `job`, which is copied back if it ends in time. Returns false otherwise, and
+ * the thread then ends by itself. */
 bool thread_call_within(uint32_t wait_ms, const char *name, void (*work)(void *job), void *job,
                         size_t job_size);
 

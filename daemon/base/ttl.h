@@ -4,13 +4,15 @@
 
 #include <stdint.h>
 
-/* A short TTL has its own timing: see docs/design/supervisor.md. */
+/* Returns true if a lock's TTL is so short that it needs its own timing; see
+ * docs/design/supervisor.md. */
 static inline bool ttl_is_short(uint64_t ttl_ms)
 {
     return ttl_ms < 3000;
 }
 
-/* The time between two renewals, and also the longest from SIGTERM to SIGKILL without one. */
+/* Returns the time between two renewals of a lock. This is also the longest time from SIGTERM to
+ * SIGKILL if no renewal succeeds. */
 static inline uint64_t ttl_pace_ms(uint64_t ttl_ms, bool is_short)
 {
     return ttl_ms / (is_short ? 10 : 4);

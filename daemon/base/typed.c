@@ -55,7 +55,8 @@ static const struct quotes *quotes_at(const char *text)
     return NULL;
 }
 
-/* The first closing quote that is not inside a word, as in it's. NULL: there is none. */
+/* Returns the first closing quote that is not inside a word (as the apostrophe of it's is), or NULL
+ * if there is none. */
 static const char *find_close(const char *text, const struct quotes *q, bool escapes)
 {
     const size_t size = strlen(q->close);
@@ -73,7 +74,8 @@ static bool is_mark(char c)
     return c == '#' || c == ';';
 }
 
-/* `mark` follows a blank. In a text, "#1" may belong to the value. */
+/* Returns true if the '#' or ';' at `mark`, which follows a blank, begins a comment. In a text,
+ * "#1" may belong to the value. */
 static bool begins_comment(const char *mark, unsigned how)
 {
     if (!(how & TYPED_TEXT) || (*mark == ';' && !(how & TYPED_ARGUMENT))) {
@@ -83,7 +85,7 @@ static bool begins_comment(const char *mark, unsigned how)
     return *mark == 0 || typed_blank(mark);
 }
 
-/* Length of the quoted piece at `at`; 1 if there is none. */
+/* Returns the length of the quoted piece that begins at `at`, or 1 if none begins there. */
 static size_t quoted_size(const char *text, const char *at)
 {
     bool in_word = at > text && isalnum((unsigned char)at[-1]);
@@ -93,7 +95,8 @@ static size_t quoted_size(const char *text, const char *at)
     return close ? (size_t)(close - at) + strlen(q->close) : 1;
 }
 
-/* The same for a piece in brackets, with everything inside. */
+/* Returns the length of the piece in brackets or quotes that begins at `at`, or 1 if none begins
+ * there. */
 static size_t enclosed_size(const char *text, const char *at)
 {
     static const char brackets[] = "()[]{}";
@@ -116,10 +119,10 @@ static size_t enclosed_size(const char *text, const char *at)
 struct reading {
     const char *value; /* points into the text */
     size_t size;
-    const char *unclear; /* the first mark that was read as part of the value; NULL: none */
+    const char *unclear; /* the first '#' or ';' that was read as part of the value, or NULL */
 };
 
-/* Reads up to the first comment, without the blanks before it. */
+/* Reads an unquoted value up to the first comment, without the blanks before that comment. */
 static struct reading read_bare(const char *text, unsigned how)
 {
     struct reading r = {.value = text};
@@ -144,7 +147,7 @@ static struct reading read_bare(const char *text, unsigned how)
     return r;
 }
 
-/* Is the rest after the closing quote empty, or a comment? */
+/* Returns true if the text after a closing quote is empty or a comment. */
 static bool is_end(const char *rest, unsigned how)
 {
     const char *text = typed_skip_blanks(rest);
@@ -152,7 +155,8 @@ static bool is_end(const char *rest, unsigned how)
     return *text == 0 || (is_mark(*text) && (text > rest || begins_comment(text, how)));
 }
 
-/* A blank at the beginning of `text` becomes part of the value. */
+/* Finds the value in typed text, quoted or not. A blank at the beginning of `text` becomes part of
+ * the value. */
 static struct reading read_text(const char *text, unsigned how)
 {
     const struct quotes *q = quotes_at(text);
@@ -167,8 +171,8 @@ static struct reading read_text(const char *text, unsigned how)
 
 /* ---- Look-alikes ---- */
 
-/* Returns whether the text has another value if the characters that begin with this byte are
- * ordinary ones. */
+/* Returns true if the value of `text` would change if the characters that begin with `first_byte`
+ * were ordinary ones, which shows that they act as syntax. */
 static bool depends_on(const char *text, unsigned how, char first_byte)
 {
     char *masked = mem_strdup(text);
@@ -198,7 +202,7 @@ const char *typed_check(const char *text, unsigned how)
     return is_bare_word ? text_find_invisible(r.value, r.size) : NULL;
 }
 
-/* ---- Doubts ---- */
+/* ---- Warnings ---- */
 
 /* Returns the straight quotes that can enclose the value, or NULL if both kinds would end early. */
 static const struct quotes *quotes_for(const char *value)
@@ -283,8 +287,8 @@ static bool is_empty_directory(const char *path)
     return dir && names <= 2; /* . and .. */
 }
 
-/* Does the whole text name an existing file, or a directory that is not empty? Removes the
- * blanks at its end. */
+/* Returns true if the whole text, including quotes or a comment, names an existing file or a
+ * directory that is not empty. Removes the blanks at the end of `text`. */
 static bool is_in_use(char *text, const struct reading *r)
 {
     size_t size = strlen(text);
@@ -366,7 +370,8 @@ int typed_shown_size(const char *argument)
     return (int)strlen(argument);
 }
 
-/* A long argument may be cut off by the end of the message. The message never grows. */
+/* Cuts each occurrence of `secret` in the message to the part that may be shown, even one that the
+ * message's end has truncated. The message never grows. */
 static void hide(char *message, const char *secret)
 {
     const size_t shown = (size_t)typed_shown_size(secret), size = strlen(secret);

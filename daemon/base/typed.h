@@ -18,7 +18,7 @@
 
 #include "base/buf.h"
 
-#define TYPED_INVITATION "raftd_invite_" /* the beginning of each, which is a secret */
+#define TYPED_INVITATION "raftd_invite_" /* the prefix of each invitation, which is a secret */
 
 enum {
     TYPED_WORD = 0, /* a number, an address, a choice */
@@ -27,34 +27,37 @@ enum {
      * that is not empty, it is the value, because that directory may hold a node's data. */
     TYPED_PATH = 2,
     TYPED_ARGUMENT = 4, /* an option of raftctl, where " ;x" is not a comment */
-    TYPED_SECRET = 8,   /* it may contain a password, so no doubt repeats it */
+    TYPED_SECRET = 8,   /* it may contain a password, so no warning repeats it */
 };
 
 /* Returns the cause and the remedy if the text has a curly quote or a no-break space where a quote
  * or a blank would be syntax. Otherwise returns NULL. Between straight quotes, both are data. */
 const char *typed_check(const char *text, unsigned how);
 
-/* Changes `text` and returns the value. Appends a doubt for the user to `doubt`, which may be
- * NULL. Usually there is none. */
+/* Extracts the value from typed text, without its blanks, quotes and comment. Modifies `text` and
+ * returns a pointer into it. If the user may have meant something else, a warning is appended to
+ * `doubt`, which may be NULL. */
 char *typed_read(char *text, unsigned how, struct buf *doubt);
 
-/* Appends a doubt if the value has a placeholder that a shell or a template should have filled in.
- * It does not repeat the value. */
+/* Appends a warning if the value has a placeholder that a shell or a template should have filled
+ * in. The warning does not repeat the value. */
 void typed_doubt_placeholder(const char *value, struct buf *doubt);
 
 /* Appends the value so that typed_read() returns it, with quotes if needed. */
 void typed_write(const char *value, struct buf *out);
 
-/* The length of an argument that a message may repeat: all of it, or only its beginning if it seems
- * to have a password, as amqp://user:password@host and --token=x do. */
+/* Returns how many bytes of an argument a message may repeat: all of it, or only its beginning if
+ * it seems to have a password, as amqp://user:password@host and --token=x do. */
 int typed_shown_size(const char *argument);
-/* Cuts each such argument in the message, and also its value after the =, and marks that by "...". */
+/* Removes a secret from `message` in place. Each occurrence of `argument`, or of its value after
+ * the =, is cut to typed_shown_size() and ends with "...". */
 void typed_hide(char *message, const char *argument);
 
-/* Do both texts have the same value? Never allocates. */
+/* Returns true if both texts have the same value once quotes and comments are removed. Never
+ * allocates. */
 bool typed_same(const char *a, const char *b);
 
-/* Length of the blank at `text`; 0 if there is none. */
+/* Returns the size in bytes of the blank at the beginning of `text`, or 0 if there is none. */
 size_t typed_blank(const char *text);
 const char *typed_skip_blanks(const char *text);
 

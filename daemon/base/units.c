@@ -62,7 +62,8 @@ static const struct unit *find_unit(const struct unit *units, const char *name, 
     return NULL;
 }
 
-/* "1.5": `part` of `scale` after the point. */
+/* Parses a number such as "1.5" into `whole` + `part` / `scale`, and moves *text past it. Returns 0
+ * or -RD_EINVALID. */
 static int parse_decimal(const char **text, uint64_t *whole, uint64_t *part, uint64_t *scale)
 {
     enum { PLACES_MAX = 6 }; /* so that `part` times a terabyte fits */
@@ -108,7 +109,8 @@ static const struct unit *add_part(const char **text, const struct unit *units, 
     return u;
 }
 
-/* "1h 30m" is a sum, the larger unit first. */
+/* Parses a sum of numbers with units, such as "1h 30m", where larger units come first. Returns 0 or
+ * -RD_EINVALID. */
 static int parse_with_unit(const char *text, const struct unit *units, uint64_t *out)
 {
     const struct unit *before = NULL;
@@ -229,7 +231,7 @@ bool units_is_wildcard(const struct host_port *address)
            (inet_pton(AF_INET6, address->host, &v6) == 1 && IN6_IS_ADDR_UNSPECIFIED(&v6));
 }
 
-/* Uses the largest unit that divides the value. */
+/* Formats a value with the largest unit that divides it. */
 static void text_with_unit(uint64_t value, const struct unit *units, char *text, size_t text_size)
 {
     const struct unit *best = units;

@@ -24,8 +24,9 @@ static bool is_word(const char *text, size_t size_max)
     return strlen(text) <= size_max && !begins_comment(text) && *text != '"' && *text != '\'';
 }
 
-/* A word that begins with a curly quote was meant to be quoted, and a no-break space was meant to
- * end the word. Returns NULL or the error. */
+/* Returns an error if the word begins with a curly quote or an en dash, or has an invisible
+ * character such as a no-break space, which were probably meant as syntax. Otherwise returns
+ * NULL. */
 static const char *check_lookalikes(const char *word)
 {
     const struct text_lookalike *first = text_lookalike_at(word);

@@ -13,11 +13,13 @@ struct user { /* the texts are filled up with zeros */
     uint8_t hash[USER_HASH_SIZE];     /* SHA-256 of the secret */
 };
 
-/* These two return NULL, or what is wrong. The sentence never repeats the input, which may be a
- * secret. A line with only blanks or a comment gives a user without a name. */
+/* These fill `out` from a name and a prefix, or from a line of the file. They return NULL or what
+ * is wrong, and never repeat the input, which may be a secret. A line with only blanks or a comment
+ * gives a user without a name. */
 const char *user_line_init(struct user *out, const char *name, const char *prefix);
 const char *user_line_read(char *line, struct user *out); /* changes the line */
-/* Appends a sentence if the prefix will hardly match the keys that were meant. */
+/* Appends a warning if the user's key prefix is unlikely to match the intended keys, because it has
+ * a * or a placeholder. */
 void user_line_doubt(const struct user *user, struct buf *doubt);
 void user_line_write(const struct user *user, struct buf *out);
 

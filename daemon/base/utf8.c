@@ -90,7 +90,7 @@ void utf8_make_printable(void *text, size_t size)
     }
 }
 
-/* It tests eight bytes at once: each term sets the high bit of a byte that is not plain. */
+/* Tests eight bytes at once: each term sets the high bit of a byte that is not plain. */
 size_t utf8_count_plain(const uint8_t *p, size_t size)
 {
     const uint64_t ones = UINT64_MAX / 255;
