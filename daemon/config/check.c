@@ -40,7 +40,8 @@ struct remedy {
     char text[96];
 };
 
-/* How to set an option, in the way in which the value at `place` was set. */
+/* Returns advice on how to set an option, as a variable or as a line of the file, to match how the
+ * value at `place` was set. */
 static struct remedy remedy(struct place place, const char *section, const char *key,
                             const char *value)
 {
@@ -62,7 +63,7 @@ void config_set_id_places(struct config_id_places places)
     id_places = places;
 }
 
-/* An unused store takes any id, so it counts least. */
+/* Prefers the certificate's id to that of an unused store, because such a store can take any id. */
 uint32_t config_find_id(const char *data_dir, const char *cert)
 {
     bool is_used = false;
@@ -101,7 +102,9 @@ static void refuse_missing_id(struct load *l)
     }
 }
 
-/* A member whose file is gone must not start with the defaults. */
+/* If node.id is not set, takes it from the running node, the data directory or the certificate, or
+ * reports an error. Without a configuration file it is not searched for, because a member whose
+ * file is gone must not start with the defaults. */
 static void fill_id(struct load *l)
 {
     struct config *c = &l->config;
@@ -143,7 +146,8 @@ static void fill_show_locks(struct load *l)
     }
 }
 
-/* A follower must be able to miss one or two heartbeats without an election. */
+/* Checks that the election timeout is at least three heartbeat intervals, so that a follower can
+ * miss one or two heartbeats without an election. */
 static void check_timing(struct load *l)
 {
     const struct config *c = &l->config;
@@ -191,7 +195,7 @@ static void fill_advertise(struct load *l)
     }
 }
 
-/* "line 7", or the argument of -o. */
+/* Appends where a value was set, such as "line 7" or the argument of -o. */
 static void put_place(struct buf *out, struct place place)
 {
     if (place.variable) {
@@ -242,7 +246,8 @@ bool config_member_differs(const struct config *c, struct buf *why)
     return false;
 }
 
-/* Only the store knows whether the log has entries, and a running raftd has locked it. */
+/* Returns true if the data directory has log/. Only the store knows whether that log has entries,
+ * and a running raftd has locked it. */
 static bool may_have_data(const struct config *c)
 {
     char path[sizeof c->data_dir + sizeof "/log"];
@@ -251,7 +256,8 @@ static bool may_have_data(const struct config *c)
     return access(path, F_OK) == 0;
 }
 
-/* Looks at the parent directory if raftd has yet to create the data directory. */
+/* Returns true if the data directory is on tmpfs or ramfs. If it does not exist yet, its parent is
+ * checked. */
 static bool is_in_memory(const struct config *c)
 {
     char path[sizeof c->data_dir];
@@ -265,7 +271,8 @@ static bool is_in_memory(const struct config *c)
     return (uint32_t)fs.f_type == TMPFS_MAGIC || (uint32_t)fs.f_type == RAMFS_MAGIC;
 }
 
-/* Clusters for tests use such directories. Nobody expects /tmp to last, and it is often tmpfs. */
+/* Warns if the data directory is in memory. Paths below /tmp are exempt, because test clusters use
+ * them, and nobody expects /tmp to last. */
 static void check_data_dir(struct load *l)
 {
     struct buf why = BUF_INIT;
@@ -297,8 +304,8 @@ static void check_own_member(struct load *l, uint32_t position)
     buf_done(&why);
 }
 
-/* This node has to be in the member list, with the address that it advertises. Its line may be
- * the one that was refused. */
+/* Checks that this node is in the member list, with the address that it advertises. Its absence is
+ * not reported if a member line was refused, because that may be this node's. */
 static void check_self(struct load *l)
 {
     const struct config *c = &l->config;
@@ -321,7 +328,7 @@ static void check_self(struct load *l)
     }
 }
 
-/* A member begins with its id. */
+/* Compares two members by id for qsort(). The id is the first field of a member. */
 static int by_id(const void *left, const void *right)
 {
     const uint32_t *a = left, *b = right;
@@ -329,7 +336,7 @@ static int by_id(const void *left, const void *right)
     return (*a > *b) - (*a < *b);
 }
 
-/* Checks the members whose lines could be read. */
+/* Checks the member list for duplicates and for this node, and sorts it by id. */
 static void check_members(struct load *l)
 {
     for (uint32_t second = 1; second < l->config.members_count; second++) {
@@ -341,7 +348,8 @@ static void check_members(struct load *l)
     qsort(l->config.members, l->config.members_count, sizeof *l->config.members, by_id);
 }
 
-/* With only some of the three, there would be no TLS although the user expects it. */
+/* Checks that tls.cert, tls.key and tls.ca are all set or all empty, and that TLS has a cluster
+ * name. With only some of them, there would be no TLS although the user expects it. */
 static void check_tls(struct load *l)
 {
     static const char *const keys[] = {"cert", "key", "ca"};
@@ -378,7 +386,8 @@ static void check_optional(struct load *l)
     }
 }
 
-/* Without certificates, only the name keeps a node out of the wrong cluster. */
+/* Checks that node.open comes with a cluster name, because without certificates only the name keeps
+ * a node out of the wrong cluster. */
 static void check_open(struct load *l)
 {
     if (l->config.node_open && !l->config.cluster_name[0] && !is_refused(l, "cluster", "name")) {
@@ -396,7 +405,8 @@ static bool is_unix(const char *address)
     return strncmp(address, "unix:", strlen("unix:")) == 0;
 }
 
-/* Without this check, the error at the start would blame another process. */
+/* Reports an error if `list` contains `address`, which the option `owner` already uses. Otherwise
+ * the error at the start would blame another process. */
 static void check_unused(struct load *l, const char *section, const struct config_list *list,
                          const char *address, const char *owner)
 {
@@ -436,7 +446,8 @@ bool config_api_may_be_remote(const struct config *c)
     return c->api_open || c->api_users[0] || c->api_client_ca[0];
 }
 
-/* The first of the addresses that reach furthest. */
+/* Returns the first of the most widely reachable addresses in the list (network, then loopback,
+ * then Unix socket), or "" if it is empty. */
 static const char *widest(const struct config_list *list)
 {
     const char *best = list->items[0];
@@ -510,7 +521,8 @@ static void refuse_unrestricted(struct load *l, const char *address)
     }
 }
 
-/* For a TCP address, the configuration has to say who may use it. */
+/* Checks that the configuration says who may use a TCP address of the [api] port, and that those
+ * settings are consistent. */
 static void check_api_access(struct load *l)
 {
     static const char *const keys[] = {"allow", "open", "users", "client_ca", "https"};

@@ -45,7 +45,8 @@ static bool is_foreign(const char *name, const char *value)
 
 /* ---- Values ---- */
 
-/* `docker run --env-file` keeps quotes that a shell would remove. */
+/* Warns if a variable's value is enclosed in quotes, because `docker run --env-file` keeps quotes
+ * that a shell would remove. */
 static void warn_of_quotes(struct load *l, const struct option *o, const char *value)
 {
     const size_t size = strlen(value);
@@ -79,7 +80,7 @@ static void take_value(struct load *l, const struct option *o, const char *value
     }
 }
 
-/* Does `b` have each value that `a` has for this option, in any order? */
+/* Returns true if `b` has each value that `a` has for this option, in any order. */
 static bool is_within(const struct option *o, const struct config *a, const struct config *b)
 {
     struct buf wanted = BUF_INIT, text = BUF_INIT;
@@ -100,7 +101,8 @@ static bool is_within(const struct option *o, const struct config *a, const stru
     return is_found;
 }
 
-/* The warning has no values, because they may be secrets. */
+/* Warns that a variable is ignored if the file sets its option to another value. The warning has no
+ * values, because they may be secrets. */
 static void warn_if_other(struct load *l, const struct option *o, const char *value, int line)
 {
     struct load *trial = mem_zalloc(sizeof *trial);
@@ -122,7 +124,8 @@ static void warn_if_other(struct load *l, const struct option *o, const char *va
     mem_free(trial);
 }
 
-/* raftctl exec tells its child the id of the node, with that of the cluster. */
+/* Returns true if the option is node.id and its variable comes from raftctl exec, which passes it
+ * to its child together with RAFTD_CLUSTER_ID. */
 static bool is_from_raftctl(const struct option *o)
 {
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): nothing changes the environment */
@@ -146,7 +149,8 @@ static void take(struct load *l, const struct option *o, const char *value)
 
 /* ---- Names ---- */
 
-/* 0 is the best; UINT32_MAX: the name was not meant for this option. */
+/* Returns how much a misspelt variable name differs from that of an option: 0 is the best match,
+ * and UINT32_MAX means that it was not meant for this option. */
 static uint32_t unlikeness(const char *name, const struct option *o)
 {
     enum { TYPO_MAX = 2 };

@@ -48,7 +48,8 @@ static bool is_blank_or_comment(const char *text)
     return *text == 0 || *text == ';' || *text == '#';
 }
 
-/* `text` begins with '['. */
+/* Handles a section header, where `text` begins with '['. After an unknown or malformed one, the
+ * lines up to the next section are skipped. */
 static void enter_section(struct reader *r, const char *text)
 {
     const char *name = text + 1 + strspn(text + 1, BLANKS);
@@ -85,7 +86,8 @@ static void enter_section(struct reader *r, const char *text)
     }
 }
 
-/* Does this line set a key of a known section? Reports an error if it is malformed. */
+/* Returns true if this line sets a key in a known section. It also handles section headers, and
+ * reports a malformed line. */
 static bool accept_line(struct reader *r, const char *text)
 {
     if (is_blank_or_comment(text)) {
@@ -120,8 +122,9 @@ static bool accept_line(struct reader *r, const char *text)
     return true;
 }
 
-/* Keeps the value, and writes "key=". A key that is cut keeps its last byte, because inih would
- * remove blanks at its end, and the rest could be a known key. */
+/* Splits the current line: keeps the value in the reader, and writes "key=" to `out` for inih. A
+ * key that is cut keeps its last byte, because inih would remove blanks at its end, and the rest
+ * could be a known key. */
 static void split_pair(struct reader *r, char *out, size_t out_size)
 {
     char *separator = r->text + strcspn(r->text, "=:");
@@ -137,7 +140,8 @@ static void split_pair(struct reader *r, char *out, size_t out_size)
     (void)snprintf(out, out_size, "%.*s=", (int)most, key);
 }
 
-/* Like fgets(). A line without a key becomes an empty one, so inih's line count stays correct. */
+/* Supplies the next line to inih, as fgets() would. A line without a key becomes an empty one, so
+ * that inih's line count stays correct. */
 static char *read_line(char *text, int text_size, void *arg)
 {
     struct reader *r = arg;
@@ -217,7 +221,8 @@ static void parse(struct load *l, const struct buf *content)
     }
 }
 
-/* Reports only the first error of the encoding, because all other lines are likely to have it too. */
+/* Returns true if the file is valid UTF-8 text. Reports only the first error, because all other
+ * lines are likely to have it too. */
 static bool is_text(struct load *l, const struct buf *content)
 {
     uint64_t line;
@@ -229,7 +234,8 @@ static bool is_text(struct load *l, const struct buf *content)
     return !error;
 }
 
-/* `fd` does not block, so that a signal ends the wait for a pipe. */
+/* Reads a file or a pipe to its end. Returns 0 or -errno. `fd` is non-blocking, so that a signal
+ * ends the wait for a pipe. */
 static int read_all(int fd, bool is_pipe, struct buf *out)
 {
     struct pollfd wait = {.fd = fd, .events = POLLIN};
@@ -262,7 +268,8 @@ static bool is_dev_null(const struct stat *st)
     return S_ISCHR(st->st_mode) && st->st_rdev == makedev(1, 3);
 }
 
-/* False: an error was reported. */
+/* Reads the configuration file into `content`; a pipe is accepted only with `may_wait`. Returns
+ * false after reporting an error. */
 static bool read_file(struct load *l, bool may_wait, struct buf *content)
 {
     const struct place whole = {0};
@@ -297,7 +304,8 @@ static bool read_file(struct load *l, bool may_wait, struct buf *content)
     return rc == 0 && !is_other;
 }
 
-/* A broken link is an error, and so is a directory that this user cannot search. */
+/* Returns true if nothing exists at `path`. A broken link, or a directory that this user cannot
+ * search, does not count as missing. */
 bool load_is_missing(const char *path)
 {
     struct stat st;

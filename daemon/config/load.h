@@ -38,22 +38,23 @@ struct load {
     int node_line;                                   /* of "[node]"; 0: it is missing */
 };
 
-/* "file:line: ", "-o section.key=value: " or "VARIABLE: ". */
+/* Appends the prefix of a message about a value: "file:line: ", "-o section.key=value: " or
+ * "VARIABLE: ". */
 void load_put_place(const char *path, struct place place, struct buf *out);
 void load_error(struct load *l, struct place place, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Does nothing if `why` is empty. */
+/* Adds a warning about an option, with the text in `why`. Does nothing if `why` is empty. */
 void load_warning(struct load *l, const struct option *o, struct place place,
                   const struct buf *why);
 
 char *load_trim(char *text, const char *blanks); /* removes these at both ends */
 /* Checks and stores one value, as the user wrote it. */
 void load_value(struct load *l, const struct option *o, const char *typed, struct place place);
-/* The same for the argument of one -o: "section.key=value". */
+/* Checks and stores the argument of one -o, which is "section.key=value". */
 void load_override(struct load *l, const char *typed);
 
-/* Reads the file. False: it cannot be read, which was reported; then do not report missing
- * options. */
+/* Reads the configuration file. Returns false after reporting that it cannot be read; the caller
+ * should then not report missing options. */
 bool load_file(struct load *l, const struct config_source *source);
 bool load_is_missing(const char *path);
 

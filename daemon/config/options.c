@@ -286,7 +286,8 @@ bool option_is_section(const char *section)
     return false;
 }
 
-/* 0 is the best; UINT32_MAX: not similar. */
+/* Returns how much a misspelt name differs from a known one. Lower is closer, and UINT32_MAX means
+ * not similar. */
 static unsigned unlikeness(const char *written, const char *known)
 {
     size_t size = strlen(written);
@@ -301,7 +302,8 @@ static unsigned unlikeness(const char *written, const char *known)
     return distance <= 1 + size / 3 && distance < strlen(known) ? distance : UINT32_MAX;
 }
 
-/* `names` ends with NULL. NULL: none is similar. */
+/* Returns the name in the NULL-terminated list that is most similar to `written`, or NULL if none
+ * is similar. */
 static const char *nearest(const char *const *names, const char *written)
 {
     const char *best = NULL;
@@ -395,7 +397,8 @@ void config_each_option(config_option_cb *cb, void *arg)
     }
 }
 
-/* Compares the values as --dump-config prints them. */
+/* Returns true if an option has the same values in both configurations, as --dump-config prints
+ * them. */
 static bool is_same(const struct option *o, const struct config *a, const struct config *b)
 {
     uint32_t lines = option_lines(o, a);

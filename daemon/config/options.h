@@ -55,13 +55,14 @@ enum { OPTIONS = 47 };
 extern const struct option option_table[OPTIONS];
 static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
 
-/* The row for users of config.h, with the name of its variable. */
+/* Returns the public description of an option, with the name of its environment variable. */
 struct config_option_info option_info(const struct option *o);
 
-/* Does the user mean this name? Case does not matter, and '_', '-' and a blank are alike. */
+/* Returns true if `typed` is a spelling of `name`. Case does not matter, and '_', '-' and a blank
+ * are alike. */
 bool option_is_named(const char *name, const char *typed);
 
-/* The row of a key, or NULL. */
+/* Returns the option with this section and key, or NULL. */
 const struct option *option_find(const char *section, const char *key);
 bool option_is_section(const char *section);
 
@@ -77,8 +78,8 @@ void option_suggest_among(const char *section, const char *const *names, const c
  * is unchanged. */
 int option_set(const struct option *o, const char *value, struct config *c, struct buf *why);
 
-/* The values as option_set() reads them: the number of lines (0 only for an empty repeatable
- * option), and the text of one. */
+/* option_lines() returns the number of an option's values (0 only for an empty repeatable option).
+ * option_print() appends the `nth` value in the form that option_set() reads. */
 uint32_t option_lines(const struct option *o, const struct config *c);
 void option_print(const struct option *o, const struct config *c, uint32_t nth, struct buf *out);
 

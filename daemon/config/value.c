@@ -42,7 +42,8 @@ void config_address_text(const struct host_port *address, char text[UNITS_ADDRES
                    address->port);
 }
 
-/* If the host looks like a number, is it a correct address? Names are resolved later. */
+/* Returns false if the host resembles a numeric address but is not a valid one. Names pass, and are
+ * resolved later. */
 static bool is_plausible_host(const char *host)
 {
     char bare[UNITS_HOST_SIZE];
@@ -71,7 +72,8 @@ static int parse_address(const char *value, struct host_port *out, struct buf *w
     return 0;
 }
 
-/* An address that others dial, in its canonical form. */
+/* Parses an address that other nodes dial into its canonical text. Returns 0, or -RD_EINVALID with
+ * a reason, also for a wildcard. */
 static int parse_dialled(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
 {
     struct host_port address;
@@ -138,7 +140,8 @@ static int set_member(const char *value, struct config *c, struct buf *why)
     return 0;
 }
 
-/* "unix:/path" */
+/* Checks an address of the form "unix:/path", and copies it to `text`. Returns 0, or -RD_EINVALID
+ * with a reason. */
 static int parse_unix(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
 {
     const char *path = value + strlen("unix:");
@@ -165,7 +168,8 @@ static int parse_listen(const char *value, char text[UNITS_ADDRESS_SIZE], struct
     return 0;
 }
 
-/* Leaves out the mount, or the "0::" of /proc/self/cgroup. */
+/* Returns the path of a control group without the mount point, or the "0::" of
+ * /proc/self/cgroup. */
 static const char *below_mount(const char *value)
 {
     static const char *const starts[] = {"/sys/fs/cgroup/unified", "/sys/fs/cgroup", "0::"};
@@ -180,7 +184,8 @@ static const char *below_mount(const char *value)
     return value;
 }
 
-/* The canonical text is that of systemd: "/system.slice/lavinmq.service". */
+/* Checks the path of a control group, and writes it as systemd does:
+ * "/system.slice/lavinmq.service". Returns 0, or -RD_EINVALID with a reason. */
 static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct buf *why)
 {
     const char *path = below_mount(value);
@@ -281,7 +286,8 @@ static int add_name(const struct option *o, struct application_list *list, const
     return 0;
 }
 
-/* Commas or blanks are between the names. */
+/* Parses a list of names, separated by commas or blanks, into the option's field. Returns 0, or
+ * -RD_EINVALID with a reason. */
 static int set_names(const struct option *o, const char *value, struct config *c, struct buf *why)
 {
     struct application_list list = {.is_set = *value != 0};
