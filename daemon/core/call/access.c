@@ -33,8 +33,8 @@ bool user_may_use(const struct user *user, const struct span *keys)
     return ends_within && span_has(&own, keys->key, keys->key_size);
 }
 
-/* ---- The id of a lease. The state stores no owner, so the id names the prefix of its user:
- * from the highest bit, it has ID_OF_USER, random bits, and a hash of those and the prefix ---- */
+/* ---- The id of a lease. The state stores no owner, so the id encodes the prefix of its user. From
+ * the highest bit, it has ID_OF_USER, random bits, and a hash of those and the prefix ---- */
 
 #define ID_OF_USER (STATE_LEASE_ID_DRAWN / 2)
 #define ID_TAGS (UINT64_C(1) << 18U)
@@ -51,7 +51,8 @@ static bool is_drawn_for(const struct user *user, uint64_t lease)
     return id_for(user, lease / ID_TAGS) == lease;
 }
 
-/* The id of a user has fewer random bits, so it is drawn again if it is taken. */
+/* Returns a random id for a new lease. An id that encodes a user has fewer random bits, so it is
+ * drawn again if it is taken. */
 uint64_t call_draw_lease(struct call *call)
 {
     const struct calls_config *config = &call->calls->config;
@@ -87,7 +88,7 @@ static bool is_drawn_for_other(const struct call *call, uint64_t lease)
 
 struct survey {
     const struct user *user;
-    bool has_keys, has_others; /* others: outside the prefix of the user */
+    bool has_keys, has_others; /* has_others: some key is outside the user's prefix */
 };
 
 static bool examine(void *survey, const struct state_kv *kv)
@@ -100,7 +101,8 @@ static bool examine(void *survey, const struct state_kv *kv)
     return false;
 }
 
-/* The keys are in order, so the first one and the first one behind the prefix decide. */
+/* Finds out whether a lease has keys, and whether any is outside the user's prefix. The keys are
+ * sorted, so it is enough to examine the first key and the first key after the prefix. */
 static struct survey survey_of(const struct call *call, uint64_t lease)
 {
     uint8_t end[STATE_KEY_MAX];

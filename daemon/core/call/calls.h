@@ -6,53 +6,74 @@
 #include "core/call/call.h"
 #include "core/node/node.h"
 
-/* Each lane gets this much of each half of a turn. A step may take 100,000 keys or a megabyte, so
- * the number of steps alone would not protect the heartbeats. */
+/* Each lane gets this much of each half of a turn. A step may process 100,000 keys or a megabyte,
+ * so the number of steps alone would not protect the heartbeats. */
 enum { SHARE_STEPS = 256, SHARE_MS = 5 };
 
-struct share { /* all zeros: unused */
+struct share { /* a budget of steps and time; all zeros is an unused one */
     uint32_t steps;
-    uint32_t more_steps; /* that it may take beyond SHARE_STEPS */
+    uint32_t more_steps; /* steps that it may take beyond SHARE_STEPS */
     mono_ms until;
 };
-bool share_take(const struct calls *calls, struct share *share); /* false: it is used up */
-enum lane entrance_lanes(const struct entrance *e); /* how many of them get a share of this turn */
+/* Charges one step to a share of the turn. Returns false if its steps or its time are used up. */
+bool share_take(const struct calls *calls, struct share *share);
+/* Returns how many of a front end's lanes may run in this turn. */
+enum lane entrance_lanes(const struct entrance *e);
 
 void calls_init(struct calls *calls, const struct calls_config *config);
-/* A copy of `model`, which lives as long as the engine. */
+/* Adds a front end that is a copy of `model`, and returns it. It lives as long as the engine. */
 struct entrance *calls_add_entrance(struct calls *calls, const struct entrance *model);
-/* The process stops soon: held calls of this entrance are stopped or cut, the others finish. */
+/* Prepares a front end for the stop of the process. Its held calls are stopped or cut, and the
+ * others finish. */
 void calls_drain(struct entrance *entrance);
-void calls_done(struct calls *calls);                         /* cuts all calls */
-const struct call_error *calls_stop_error(bool may_change);   /* for a request that is still open */
-void calls_set_drained(struct calls *calls, bool is_drained); /* wakes the streams of contestants */
-void calls_each(struct calls *calls, call_step *visit); /* for rare events. It may end the call */
-/* `find` returns the user that replaces this one. If that is NULL, the user's calls are cut. */
+void calls_done(struct calls *calls); /* Cuts all open calls, and frees the engine's memory. */
+/* Returns the error for a request that is still open when raftd stops. `may_change` says that its
+ * change may still happen. */
+const struct call_error *calls_stop_error(bool may_change);
+/* Sets whether this member is drained, and wakes the streams of lock candidates. */
+void calls_set_drained(struct calls *calls, bool is_drained);
+/* Runs `visit` for each open call. It may end the call. This is meant for rare events. */
+void calls_each(struct calls *calls, call_step *visit);
+/* Replaces the user of each call with the result of `find`. If `find` returns NULL, that user's
+ * calls are cut. */
 void calls_replace_users(struct calls *calls,
                          const struct user *(*find)(const void *arg, const struct user *user),
                          const void *arg);
 
-/* The turn, in this order. The first three are within that of the node. */
+/* Begins a turn of the engine. Each turn uses the following functions in the order of their
+ * declarations, the first three within the node's turn. */
 void calls_begin(struct calls *calls, mono_ms now);
-void calls_start(struct call *call); /* runs its first step, which may end it, or postpones it */
+/* Runs the first step of a call, which may end it. The call is postponed if the node lacks its
+ * keys. */
+void calls_start(struct call *call);
 void calls_ask(struct calls *calls);
-bool calls_own(uint64_t token); /* of an answer or a watch */
-const struct call *calls_find(const struct calls *calls, uint64_t token); /* of an answer */
-void calls_answer(struct calls *calls, struct node_answer *answer); /* takes `found` and `leases` */
-void calls_wake(struct calls *calls, uint64_t token);               /* for each ready watch */
+/* Returns true if the token of an answer or a watch belongs to a call. */
+bool calls_own(uint64_t token);
+/* Returns the call that an answer with this token is for. */
+const struct call *calls_find(const struct calls *calls, uint64_t token);
+/* Delivers the node's answer to its call, and resumes the call. Takes ownership of the answer's
+ * `found` and `leases`. */
+void calls_answer(struct calls *calls, struct node_answer *answer);
+/* Wakes the call that owns a ready watch. Call it with the token of each such watch. */
+void calls_wake(struct calls *calls, uint64_t token);
 void calls_run(struct calls *calls);
-/* The state is being written. After a crash the history begins with its revision, so a stream
- * resumes for certain only if its client knows that one. */
+/* Runs the steps of call_at_checkpoints(), because the state is being written. After a crash the
+ * history begins at that state's revision, so a stream can be sure to resume only if its client
+ * knows that revision. */
 void calls_checkpoint(struct calls *calls);
-mono_ms calls_due(struct calls *calls); /* UINT64_MAX: no time is set */
+/* Returns when the engine next has work to do, or UINT64_MAX if no time is set. */
+mono_ms calls_due(struct calls *calls);
 
-/* The client has left. The first one may be called from callbacks, and the sink's cut() follows.
- * The second one is for after calls_run(), and the sink is not used again. */
+/* These two functions handle a call whose client has left. calls_abandon() may be called from
+ * callbacks, and the sink's cut() follows. calls_drop() is for after calls_run(), and the sink is
+ * not used again. */
 void calls_abandon(struct call *call);
 void calls_drop(struct call *call);
 
-/* The sentences for refusals that the node or the state reports only with numbers. */
-void refusal_explain(const struct node_answer *answer, char *text, size_t text_size); /* never "" */
+/* The following functions write the sentences for refusals that the node or the state reports only
+ * with numbers. */
+/* Writes a sentence that explains the error in an answer. The text is never empty. */
+void refusal_explain(const struct node_answer *answer, char *text, size_t text_size);
 void refusal_no_lease(uint64_t id, char *text, size_t text_size);
 
 #endif

@@ -9,7 +9,8 @@ enum { RENEWALS_PER_TTL = 4 };
 const char contestant_is_gone[] =
     "the lease has expired or was removed, or its key for the lock was deleted";
 
-/* After a loss of entries another holder may run already, so the client gets no time to stop. */
+/* Ends the call and returns true if the leader has reported its lease as evicted. After a loss of
+ * entries another holder may be running already, so the client then gets no time to stop. */
 bool contestant_is_evicted(struct call *call)
 {
     static const struct call_error by_hand = {.code = -RD_ENO_LEASE,
@@ -49,7 +50,7 @@ void contestant_watch(struct call *call)
                contest_watch(&call->contestant->contest, call_state(call), call_watch_token(call)));
 }
 
-/* ---- Without a client: a key that stayed would hold the name for a whole TTL ---- */
+/* ---- After the client has left: a key that stayed would hold the lock for a whole TTL ---- */
 
 static struct blob *revocation(struct call *call)
 {
@@ -70,7 +71,8 @@ static void left(struct call *call)
     }
 }
 
-/* Each try waits longer, because a slow cluster may never answer within the first deadline. */
+/* Removes the candidate from the queue after its client has left. Each attempt gets a longer
+ * deadline, because a slow cluster may never answer within the first one. */
 static void leave(struct call *call)
 {
     struct contestant *c = call->contestant;
@@ -93,7 +95,8 @@ static void gave_up(struct call *call)
     }
 }
 
-/* Before the answer, so that the client's next attempt does not wait behind this one. */
+/* Leaves the queue when the wait for the lock has timed out. This comes before the answer, so that
+ * the client's next attempt does not wait behind this one. */
 static void give_up(struct call *call)
 {
     const struct contestant *c = call->contestant;
@@ -129,8 +132,9 @@ static void wait_until(struct call *call, mono_ms until)
     call_sleep(call, until, look);
 }
 
-/* Leases that expire together are revoked one by one, and this node may lag. So a contestant wins
- * only if the leader confirms that its lease has time left. */
+/* Handles the leader's answer about the candidate's lease, and decides whether the candidate has
+ * won. It wins only if the leader confirms that its lease has time left, because leases that expire
+ * together are revoked one by one, and this node may lag. */
 static void asked(struct call *call)
 {
     struct contestant *c = call->contestant;
@@ -170,7 +174,8 @@ static void look(struct call *call)
     }
 }
 
-/* If raftd stops, a client that knows its lease keeps its place, and asks again. */
+/* Handles the result of joining the queue, and begins to wait for the lock. If raftd stops, a
+ * client that knows its lease keeps its place, and asks again. */
 static void entered(struct call *call)
 {
     struct contestant *c = call->contestant;
@@ -186,7 +191,8 @@ static void entered(struct call *call)
     }
 }
 
-/* The call leaves only after the answer, because a deletion needs the fence, and a revocation may overtake the grant. */
+/* Submits the transaction that joins the queue. If the client leaves, the call still waits for the
+ * answer, because a deletion needs the fencing token, and a revocation could overtake the grant. */
 static void enter(struct call *call)
 {
     struct contestant *c = call->contestant;
@@ -204,7 +210,8 @@ static void enter_if_confirmed(struct call *call)
     }
 }
 
-/* The key of an evicted lease would only block the lock. This node may lag, so the leader decides. */
+/* Runs `next` unless the call's lease is evicted, because the key of such a lease would only block
+ * the lock. This node may lag, so the leader has to confirm an eviction. */
 void contestant_unless_evicted(struct call *call, call_step *next)
 {
     call->contestant->enter = next;

@@ -6,32 +6,35 @@
 #include "core/call/call.h"
 #include "core/node/locks/contest.h"
 
-enum { CONTESTANT_AGAIN_MS = 50 }; /* after a question that the leader has not answered */
+enum { CONTESTANT_AGAIN_MS = 50 }; /* retry delay after the leader has not answered */
 
 struct contestant {
     struct contest contest;
-    uint64_t ttl_s; /* above 0: the call's lease is new, and is granted with the key */
+    uint64_t ttl_s; /* if above 0, the call's lease is new, and is granted with the key */
     /* The client learns the id of the new lease only if it wins. So the call renews the lease until
      * then, and revokes it after any other end. */
     bool owns_lease;
-    mono_ms wait_ends; /* UINT64_MAX: never */
-    call_step *won;    /* the call's `time` is that of the lease */
-    call_step *lost;   /* the wait has ended, and the key is deleted */
-    call_step *enter;  /* of contestant_unless_evicted() */
+    mono_ms wait_ends; /* UINT64_MAX if the wait never ends */
+    call_step *won;    /* runs when the lock is won; the call's `time` is that of the lease */
+    call_step *lost;   /* runs when the wait has ended, and the key is deleted */
+    call_step *enter;  /* next step of contestant_unless_evicted() */
     mono_ms renew_at;
-    uint32_t leaves; /* tries so far */
+    uint32_t leaves; /* attempts to leave the queue so far */
 };
 
-/* For the call's lease, which is 0 for an observer. The call owns the result. NULL: its user may
- * not use the name, and the call has ended. The name has at most STATE_NAME_MAX bytes. */
+/* Makes the call a candidate for the lock `name` with the call's lease, which is 0 for an observer.
+ * The call owns the result. Returns NULL and ends the call if its user may not use the name. The
+ * name has at most STATE_NAME_MAX bytes. */
 struct contestant *contestant_begin(struct call *call, const void *name, size_t name_size);
-/* Watches the name from now on. */
+/* Opens a watch on the lock's queue from now on, in place of the call's previous one. */
 void contestant_watch(struct call *call);
-/* The last thing that a step does. The value has at most STATE_VALUE_MAX bytes. */
+/* Joins the lock's queue with this value, and waits for the lock. It must be the last action of a
+ * step. The value has at most STATE_VALUE_MAX bytes. */
 void contestant_enter(struct call *call, const void *value, size_t value_size);
-/* The same for a step that puts the key itself. An evicted lease ends the call instead. */
+/* Runs `next`, a step that puts the candidate's key itself, unless the lease is evicted, which ends
+ * the call. It must be the last action of a step. */
 void contestant_unless_evicted(struct call *call, call_step *next);
-/* After the leader's answer about the call's lease. True: the call has ended. */
+/* Ends the call and returns true if the leader's answer says that the call's lease is evicted. */
 bool contestant_is_evicted(struct call *call);
 
 extern const char contestant_is_gone[]; /* the sentence for -RD_ENO_LEASE */

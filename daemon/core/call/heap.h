@@ -1,29 +1,35 @@
-/* heap.h - small blocks of any size that are used again, and a queue of bytes in such a block.
+/* heap.h - a cache of small memory blocks of any size, and a queue of bytes in such a block.
  * nghttp2 allocates a dozen blocks for each call. Threads: one. */
 #ifndef RAFTD_CORE_CALL_HEAP_H
 #define RAFTD_CORE_CALL_HEAP_H
 
 #include "base/mem.h"
 
-/* Up to 1 KiB, in small steps, because each of thousands of connections keeps some blocks. */
+/* Blocks of up to 1 KiB are cached, in small size steps, because each of thousands of connections
+ * keeps some blocks. */
 enum { HEAP_SIZES = 64 };
 
-struct heap { /* all zeros: empty */
+struct heap { /* all zeros is an empty heap */
     struct mem_cache sizes[HEAP_SIZES];
 };
 
-void *heap_alloc(struct heap *h, size_t size);                /* uninitialised */
-void *heap_realloc(struct heap *h, void *block, size_t size); /* `block` may be NULL */
-void heap_free(struct heap *h, void *block);                  /* NULL is allowed */
+/* Allocates an uninitialized block, reusing a cached one if possible. */
+void *heap_alloc(struct heap *h, size_t size);
+/* Grows a block to at least `size` bytes and keeps its contents, like realloc(). `block` may be
+ * NULL. */
+void *heap_realloc(struct heap *h, void *block, size_t size);
+/* Returns a block to the cache, or frees it if it is large. `block` may be NULL. */
+void heap_free(struct heap *h, void *block);
 void heap_done(struct heap *h);
 
-struct fifo { /* all zeros: empty. Then it has no memory */
+struct fifo { /* all zeros is an empty queue, which has no memory */
     uint8_t *block;
     const uint8_t *data;
     size_t size;
 };
 
 void fifo_put(struct heap *h, struct fifo *f, const uint8_t *data, size_t size);
-void fifo_drop(struct heap *h, struct fifo *f, size_t size); /* removes the first bytes */
+/* Removes the first `size` bytes from the queue. */
+void fifo_drop(struct heap *h, struct fifo *f, size_t size);
 
 #endif

@@ -107,7 +107,8 @@ struct pool pool_take(struct pool *p)
     return all;
 }
 
-/* `p` may lie in its own memory. */
+/* Frees everything in the pool. It works on a copy of `p`, because `p` may lie in the pool's own
+ * memory. */
 void pool_done(struct pool *p)
 {
     const struct pool all = pool_take(p);

@@ -6,25 +6,34 @@
 
 #include "base/mem.h"
 
-struct pool {                  /* all zeros: empty */
-    struct mem_cache *spare;   /* its chunks come from there, and go back; may be NULL */
+struct pool {                  /* all zeros is an empty pool */
+    struct mem_cache *spare;   /* the cache that its chunks come from and go back to; may be NULL */
     struct pool_chunk *chunks; /* the first one has `left` bytes free */
     size_t left;
     size_t size; /* bytes that it has given out */
     struct pool_duty *duties;
 };
 
-void *pool_alloc(struct pool *p, size_t size);                 /* uninitialised */
-void *pool_array(struct pool *p, size_t count, size_t size);   /* zeroed */
-void *pool_list(struct pool *p, size_t count);                 /* of pointers to messages */
-void *pool_dup(struct pool *p, const void *data, size_t size); /* a copy; NULL if it is empty */
+/* Allocates `size` uninitialized bytes, which live until pool_done(). */
+void *pool_alloc(struct pool *p, size_t size);
+/* Allocates a zeroed array of `count` elements of `size` bytes from the pool. */
+void *pool_array(struct pool *p, size_t count, size_t size);
+/* Allocates a zeroed array of `count` pointers to messages from the pool. */
+void *pool_list(struct pool *p, size_t count);
+/* Returns a copy of `data` in the pool, or NULL if `size` is 0. */
+void *pool_dup(struct pool *p, const void *data, size_t size);
 void *pool_grow(struct pool *p, void *items, uint32_t count, uint32_t *capacity,
-                size_t size);                      /* as mem_grow() */
-char *pool_text(struct pool *p, const char *text); /* a copy */
-void *pool_keep(struct pool *p, void *block);      /* takes one from mem_alloc() */
-/* pool_done() calls `release` with the thing. */
+                /* Like mem_grow(), makes space for one more element in an array, but allocates from
+                 * the pool. */
+                size_t size);
+char *pool_text(struct pool *p, const char *text); /* Returns a copy of a string in the pool. */
+/* Takes ownership of a block from mem_alloc(), which pool_done() then frees. Returns the block. */
+void *pool_keep(struct pool *p, void *block);
+/* Arranges for pool_done() to call `release` with `thing`. */
 void pool_defer(struct pool *p, void (*release)(void *thing), void *thing);
-struct pool pool_take(struct pool *p); /* all that it has; `p` is empty afterwards */
-void pool_done(struct pool *p);        /* it can be used again */
+/* Moves the contents of `p` into a new pool, and returns that. `p` is empty afterwards. */
+struct pool pool_take(struct pool *p);
+/* Runs the deferred releases, and frees all memory of the pool. The pool can be used again. */
+void pool_done(struct pool *p);
 
 #endif

@@ -14,7 +14,7 @@ struct work { /* the `own` of a call */
     struct revocation revocation;
     revocation_cb *revoked;
     uint64_t granted;
-    uint32_t keys; /* that were examined */
+    uint32_t keys; /* number of keys examined */
 };
 
 static bool note_contestant(void *call, const struct state_kv *kv)
@@ -31,8 +31,9 @@ static bool note_contestant(void *call, const struct state_kv *kv)
     return !w->revocation.held && ++w->keys < STATE_DELETES_MAX;
 }
 
-/* A client of another member may use the lease. An outdated lease keeps a lock closed for a holder
- * that the data does not know. */
+/* Returns true if the end of the owner does not prove that the call's lease may be revoked. A
+ * client of another member may be using the lease. Or the lease is outdated, and keeps a lock
+ * closed for a holder that the data does not know. */
 static bool is_doubtful(const struct call *call)
 {
     return node_lease_is_renewed_elsewhere(call->calls->config.node, call->lease) ||
@@ -41,7 +42,9 @@ static bool is_doubtful(const struct call *call)
 
 static void attempt(struct call *call);
 
-/* The longer this node is cut off, the more renewals through other members it may have missed. */
+/* Handles the result of a revocation, and retries after a failure. It gives up after one TTL,
+ * because the longer this node is cut off, the more renewals through other members it may have
+ * missed. */
 static void answered(struct call *call)
 {
     const struct work *w = call->own;
@@ -58,7 +61,8 @@ static void answered(struct call *call)
     }
 }
 
-/* Also notes the lock of the lease. NULL: the call has ended. */
+/* Checks that the lease should still be revoked, records which lock it is for, and returns its
+ * binding. Otherwise ends the call and returns NULL. */
 static struct tie *examine(struct call *call)
 {
     struct work *w = call->own;

@@ -1,10 +1,11 @@
 /* seats.h - a limit for streams or watches that no client can use up for the others.
  *
- * Anyone gets a seat while fewer than `max` are taken. But the seats of a connection or a user beyond
- * half of `max` do not count against smaller clients. A client that waits for a lock gets one of `max`
- * further seats: if it could not wait, it would keep its place in the line and block the lock.
+ * Any client gets a slot while fewer than `max` are taken. But the slots of a connection or a user
+ * beyond half of `max` do not count against smaller clients. A client that waits for a lock gets
+ * one of `max` further slots, because if it could not wait, it would keep its place in the queue
+ * and block the lock.
  *
- * Connections and users are counted in small tables, so two of them may share a number. */
+ * Connections and users are counted in small tables, so two of them may share a counter. */
 #ifndef RAFTD_CORE_CALL_SEATS_H
 #define RAFTD_CORE_CALL_SEATS_H
 
@@ -27,12 +28,14 @@ struct seats {
 
 struct seat {
     uint16_t connection;
-    uint8_t user; /* 0: none */
-    uint8_t size; /* it counts as so many */
+    uint8_t user; /* 0 if there is no user */
+    uint8_t size; /* how many slots it counts as */
     uint8_t rank;
 };
 
-struct seat seat_for(uint32_t connection, const char *user, uint8_t size); /* `user` may be NULL */
+/* Returns a slot for this connection and user that is not taken yet, and counts as `size` slots.
+ * `user` may be NULL. */
+struct seat seat_for(uint32_t connection, const char *user, uint8_t size);
 bool seats_take(struct seats *s, struct seat *seat, bool is_for_lock);
 void seats_leave(struct seats *s, const struct seat *seat);
 

@@ -15,10 +15,10 @@ void skip_read_waiting(const struct call *call, struct lock_queue *queue)
     }
 }
 
-/* May a call skip this contestant by deleting its key? Only if its client has promised to enter the
- * queue again, as raftctl lock does. Another client would fail without its key, or even take the
- * lock for its own. An evicted contestant stays, because it may have held the lock in lost
- * entries. */
+/* Returns true if a candidate may be skipped by deleting its key. Its client must have promised to
+ * rejoin the queue, as `raftctl lock` does. Another client would fail without its key, or even
+ * believe that it holds the lock. An evicted candidate stays, because it may have held the lock in
+ * lost entries. */
 bool skip_is_allowed(const struct call *call, const struct state_kv *contestant)
 {
     return standby_yields(call_state(call), contestant) &&
@@ -42,9 +42,10 @@ void skip_add(const struct state_kv *skipped, struct state_txn *txn)
         .type = STATE_OP_DELETE, .key = skipped->key, .key_size = skipped->key_size};
 }
 
-/* ---- Contestants that differ from the holder ---- */
+/* ---- Candidates that differ from the holder ---- */
 
-/* The last one that is known to be like the holder, and can take over; else the first of all. */
+/* Returns the last waiting candidate that is known to have the holder's addresses and units, and
+ * can take over. Returns the first waiting candidate if there is none. */
 static const struct state_kv *last_alike(const struct lock_queue *queue, struct cursor name,
                                          struct standby_facts *facts)
 {
@@ -59,7 +60,9 @@ static const struct state_kv *last_alike(const struct lock_queue *queue, struct 
     return queue->waiting;
 }
 
-/* A planned move may have chosen one of them, also while this transaction is under way. */
+/* Returns a transaction that skips candidates that differ from the holder, or NULL. It has no
+ * effect once the holder is asked to step down, even while it is under way, because a planned move
+ * may have chosen one of them. */
 struct blob *skip_differing(const struct call *call, struct cursor name)
 {
     const struct state *state = call_state(call);
@@ -87,8 +90,9 @@ struct blob *skip_differing(const struct call *call, struct cursor name)
 
 /* ---- Before a release ---- */
 
-/* The last entries of a lost member may not be applied here yet. An ordinary release does not read,
- * and one without a leader would wait anyway. */
+/* Runs `next`, after a read if this node has just lost a member or its leader. The last entries of
+ * a lost member may not be applied here yet. An ordinary release does not read, and a release
+ * without a leader would wait anyway. */
 void skip_catch_up(struct call *call, call_step *next)
 {
     const mono_ms limit = call->calls->now + call->calls->config.election_timeout_ms;
@@ -106,8 +110,9 @@ void skip_catch_up(struct call *call, call_step *next)
     }
 }
 
-/* Does the release skip this contestant? Only for its member. A contestant that is unfit learns of
- * its turn, and gives the lock up by itself. */
+/* Returns true if a release should skip this candidate because its member is unavailable. A
+ * candidate that is itself unfit is not skipped, because it learns of its turn and gives the lock
+ * up. */
 static bool is_unavailable(const struct call *call, struct standby_facts *facts,
                            const struct state_kv *contestant)
 {
@@ -115,7 +120,9 @@ static bool is_unavailable(const struct call *call, struct standby_facts *facts,
                                                     (STANDBY_UNAVAILABLE | STANDBY_MEMBER_UNLINKED);
 }
 
-/* The last one is skipped, too: it would block each contestant that enters within its TTL. */
+/* Returns a transaction that skips the unavailable candidates directly behind the call's holder, or
+ * NULL. Even the last candidate is skipped, because it would block each candidate that joins within
+ * its TTL. */
 static struct blob *unavailable_txn(const struct call *call, struct cursor name)
 {
     struct lock_queue queue = {.holder = state_line(call_state(call), name.data, name.left).first};

@@ -38,10 +38,10 @@ uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id mem
            (is_unlinked ? STANDBY_MEMBER_UNLINKED : 0U);
 }
 
-/* ---- The contestant ---- */
+/* ---- The candidate ---- */
 
-/* The marks of its lease. If the lease is in several queues, only one contestant has made the
- * promises in them. */
+/* Returns the flags of a candidate's lease. If the lease is in several queues, `yields` and
+ * `is_unfit` apply only to the candidate that has set them. */
 static struct own_contestant marks_of(const struct state *state, const struct state_kv *contestant)
 {
     struct own_contestant c = own_contestant(state, contestant->lease);
@@ -57,7 +57,8 @@ bool standby_yields(const struct state *state, const struct state_kv *contestant
     return marks_of(state, contestant).yields;
 }
 
-/* A contestant may also have got that mark with its entry. */
+/* Returns the revision at which a planned move chose the candidate, or 0. A candidate can also get
+ * the same flag when it joins the queue, which does not count. */
 uint64_t standby_choice(const struct state *state, const struct state_kv *contestant)
 {
     const uint64_t marked_at = own_contestant(state, contestant->lease).chosen_at;
@@ -70,7 +71,8 @@ static struct cursor name_of(const struct state_kv *contestant)
     return cursor_over(contestant->key, state_contestant_prefix(contestant) - 1U);
 }
 
-/* Of a client without a note, nothing is known. */
+/* Returns true if a candidate is known to have other addresses or units than the holder. Nothing is
+ * known about a client without a status record. */
 static bool differs(const struct state *state, const struct state_kv *contestant)
 {
     const struct cursor name = name_of(contestant);
@@ -84,7 +86,8 @@ static bool differs(const struct state *state, const struct state_kv *contestant
     return of_holder.flags && !notes_are_alike(&own, &of_holder);
 }
 
-/* Has the check passed on a contestant of this queue while that one waited? */
+/* Returns true if the lock's check has passed on some candidate in the queue while that candidate
+ * was waiting. */
 static bool finds_proof(const struct state *state, struct cursor name)
 {
     struct state_kv at = state_line(state, name.data, name.left).first;
@@ -99,8 +102,8 @@ static bool finds_proof(const struct state *state, struct cursor name)
     return false;
 }
 
-/* Is it known to fail its check? Some checks can pass only on the holder. So a failure counts only
- * if the check has passed on a standby. */
+/* Returns true if a waiting candidate is known to fail its check. Some checks can pass only on the
+ * holder, so a failure counts only if the check has passed on a standby. */
 static bool fails_check(struct standby_facts *f, const struct state_kv *contestant)
 {
     const struct state *state = node_state(f->node);
@@ -116,8 +119,9 @@ static bool fails_check(struct standby_facts *f, const struct state_kv *contesta
     return f->has_proof;
 }
 
-/* A contestant that yields renews four times in each TTL, and always through its member. Another
- * client may renew at the last moment, and through any member. */
+/* Returns the obstacles that keep a candidate from taking over. A candidate that yields renews four
+ * times per TTL and always through its member, so it is overdue after half a TTL, and its member's
+ * faults count. Another client may renew at the last moment, and through any member. */
 uint32_t standby_obstacles(struct standby_facts *facts, const struct state_kv *contestant,
                            uint64_t unrenewed_ms)
 {

@@ -33,7 +33,8 @@ void ties_done(struct ties *t)
     tie_tree_clear(&t->tree);
 }
 
-/* A follower may answer a grant before it applies it. */
+/* Returns true if the grant that a binding refers to has not ended. That includes a grant that this
+ * node has not applied yet, because a follower may answer a grant before it applies it. */
 static bool is_current(const struct tie *tie, const struct state *state)
 {
     const struct state_lease *lease = state_lease(state, tie->lease);

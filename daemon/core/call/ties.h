@@ -1,8 +1,9 @@
-/* ties.h - which leases end with an owner: a set of local processes whose end the shell can prove.
+/* ties.h - binds leases to an owner, so that they end with it. An owner is a set of local processes
+ * whose end the daemon can prove.
  *
- * A tie names one grant of a lease, and exists only in this node's memory. If a second client
- * renews the lease, the end of the first proves nothing, so the tie is loose for the rest of that
- * grant. Pure. Threads: that of the node. */
+ * A binding refers to one grant of a lease, and exists only in this node's memory. If a second
+ * client renews the lease, the end of the first proves nothing, so the binding has no owner for the
+ * rest of that grant. Pure. Threads: that of the node. */
 #ifndef RAFTD_CORE_CALL_TIES_H
 #define RAFTD_CORE_CALL_TIES_H
 
@@ -15,12 +16,12 @@ struct tie {
     RB_ENTRY(tie) link;
     LIST_ENTRY(tie) sibling;
     uint64_t lease;
-    uint64_t granted;    /* index of the entry */
-    struct owner *owner; /* NULL: it is loose */
+    uint64_t granted;    /* index of the entry that granted the lease */
+    struct owner *owner; /* NULL if the lease is no longer bound */
     bool is_revoked;     /* a revocation has begun, and may take effect at any time */
 };
 
-struct owner { /* all zeros: new. Its memory is needed while it has ties or calls */
+struct owner { /* starts as all zeros, and must live while it has bindings or calls */
     LIST_HEAD(, tie) ties;
     uint32_t ties_count;
     uint32_t calls;
@@ -28,21 +29,22 @@ struct owner { /* all zeros: new. Its memory is needed while it has ties or call
 
 RB_HEAD(tie_tree, tie);
 
-struct ties { /* all zeros: empty */
+struct ties { /* all zeros is an empty set */
     struct tie_tree tree;
     uint64_t swept;    /* the lease that was examined last */
-    uint32_t revoking; /* open calls of revocations.h */
+    uint32_t revoking; /* number of open calls of revocations.h */
 };
 
 void ties_done(struct ties *t);
-/* A client has granted the lease in that entry, or asks for a renewal. `owner` may be NULL. */
+/* These two functions update the binding of a lease when a client has granted it in the entry
+ * `index`, or asks to renew it. `owner` is the client's owner, and may be NULL. */
 void ties_grant(struct ties *t, const struct state *state, uint64_t lease, uint64_t index,
                 struct owner *owner);
 void ties_renew(struct ties *t, const struct state *state, uint64_t lease, struct owner *owner);
-/* NULL: there is none, or its grant has ended. */
+/* Returns the binding of a lease, or NULL if there is none or its grant has ended. */
 struct tie *ties_find(struct ties *t, const struct state *state, uint64_t lease);
 void tie_loosen(struct tie *tie);
-/* Examines the next ties, and frees those whose grant has ended. */
+/* Examines the next `count` bindings, and frees those whose grant has ended. */
 void ties_sweep(struct ties *t, const struct state *state, uint32_t count);
 
 #endif
