@@ -1,4 +1,5 @@
-/* `forget-lock`. A fence is a revision of the whole state, so this cannot lower the next one. */
+/* The request `forget-lock`. A fencing token is a revision of the whole state, so forgetting a lock
+ * cannot lower its next token. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -30,7 +31,8 @@ static void refuse(struct call *call, const char *what, uint32_t member)
     call_fail(call, -RD_ECONFLICT, call->why);
 }
 
-/* True: the call has ended. */
+/* Refuses the call and returns true if the lock still has a holder, or a candidate outside its
+ * queue. */
 static bool is_wanted(struct call *call)
 {
     const struct state *state = call_state(call);

@@ -6,7 +6,8 @@
 #include "core/native/native.h"
 #include "core/state/pauses.h"
 
-/* True: this node's state refuses the write, and the call has the code and the reason. */
+/* Returns true if this node's state forbids the write. The call then has the error code and the
+ * reason. */
 typedef bool native_objection(struct call *call);
 
 struct native { /* the `own` of each call */
@@ -14,35 +15,43 @@ struct native { /* the `own` of each call */
     struct native_options options;
     native_objection *objects;
     call_step *write;
-    uint64_t previous_lease; /* that a put takes from its key, as far as this node knows */
-    struct blob *released;   /* the name of the lock whose holder the write removes */
-    uint32_t marks;          /* of the lease that is revoked (core/state/own.h) */
-    void *memory;            /* freed with the call */
-    uint64_t told;   /* what a stream has sent last. A release: the index at which it began */
-    mono_ms beat_at; /* the next heartbeat */
+    /* the lease that a put takes from its key, as far as this node knows */
+    uint64_t previous_lease;
+    struct blob *released; /* the name of the lock whose holder the write removes */
+    uint32_t marks;        /* number of flags of the revoked lease (core/state/own.h) */
+    void *memory;          /* freed with the call */
+    uint64_t told;         /* what a stream sent last; for a release, the index at which it began */
+    mono_ms beat_at;       /* time of the next heartbeat */
 };
 
-/* steps.c */
+/* ---- steps.c ---- */
 struct native *native_of(const struct call *call);
 struct admin_request *native_request(const struct call *call);
-/* If the request has a TTL: gives it the id of a new lease, and raises the TTL to a valid one. */
+/* If the request has a TTL, gives it the id of a new lease, and raises the TTL to a valid one. */
 void native_draw_lease(struct call *call);
-void native_reply(struct call *call); /* with the text of the call */
-/* The write removes this key, or its lease. True: the key holds a lock. */
+/* Ends the call with the contents of call_text() as its answer, or with an error if the client has
+ * too many unread answers. */
+void native_reply(struct call *call);
+/* Call this if the write removes `kv` or its lease. If that key holds a lock, it stores the lock's
+ * name in `released`. Returns true if `released` is set. */
 bool native_note_release(struct call *call, const struct state_kv *kv);
-void native_reply_released(struct call *call); /* adds the name of that lock to the text */
-/* Runs `write`, unless there is an objection. This node may lag, so one counts only after a
- * read. */
+/* Like native_reply(), but first adds the name of the lock that the write has released, if any, to
+ * the JSON. */
+void native_reply_released(struct call *call);
+/* Runs `write`, unless `objects` refuses it. This node may lag, so a refusal is checked again after
+ * a read, and only then ends the call. */
 void native_write_unless(struct call *call, native_objection *objects, call_step *write);
 native_objection native_lacks_leases;
 void native_beat(struct call *call, uint64_t revision);
-/* A stream waits for news, and sends a heartbeat if one is due. */
+/* Puts a stream to sleep until there are changes or its next heartbeat, and then runs `next`. Sends
+ * a heartbeat first if one is due. */
 void native_rest(struct call *call, uint64_t revision, call_step *next);
 
-/* keys.c: ends the call, because its write would remove the holder of the lock `released`. */
+/* Ends the call with an error, because its write would remove the holder of the lock `released`.
+ * Defined in keys.c. */
 void native_refuse_release(struct call *call);
-/* leases.c: does that if the call's lease holds the lock, and the client is not known to be that
- * holder. Returns true if the call has ended. */
+/* Refuses the call and returns true if its lease holds a lock, and the client is not known to be
+ * that holder. Defined in leases.c. */
 bool native_spare_holder(struct call *call);
 
 call_step native_get, native_list, native_put, native_delete;                 /* keys.c */
@@ -50,7 +59,8 @@ call_step native_watch;                                                       /*
 call_step native_add_lease, native_leases, native_renew, native_revoke;       /* leases.c */
 call_step native_lock, native_unlock, native_enter, native_hold, native_note; /* locks.c */
 call_step native_holder, native_watch_holder, native_evict;
-/* With the fence of the request, if it has one. False: there is none, and the call has ended. */
+/* Gets the holder of the request's lock, which must have the request's fencing token if one is
+ * given. Otherwise ends the call and returns false. */
 bool native_find_holder(struct call *call, struct state_kv *holder);
 call_step native_move, native_drain, native_drain_member;                       /* moves.c */
 call_step native_pause, native_resume;                                          /* pauses.c */
@@ -59,24 +69,30 @@ call_step native_forget_lock;                                                   
 
 /* ---- standing.c ---- */
 
-/* The lock that the request names. */
+/* Returns the name of the lock that the call's request is about. */
 struct cursor native_lock_name(const struct call *call);
-/* By `drain`, or because it is about to be removed. */
+/* Returns true if this member is drained, by `drain` or because it is about to be removed. */
 bool native_member_is_drained(const struct call *call);
-struct pause native_pause_of(const struct call *call); /* of that lock */
-/* Is this member drained, or kept out by a pause, and does the client know what that means? */
+/* Returns the pause of the request's lock. Its revision is 0 if the lock is not paused. */
+struct pause native_pause_of(const struct call *call);
+/* Returns true if the client has to stay outside the queue, because this member is drained or
+ * excluded by a pause, and the client understands such an answer. */
 bool native_is_drained(const struct call *call);
 void native_put_drained(const struct call *call, struct jw *j);
 void native_put_member(struct buf *out, const struct call *call, raft_id id);
-/* Ends the call with a sentence about this contestant. */
+/* Ends the call with an error about the candidate with this lease. The sentence is `subject`, the
+ * lease and its member in parentheses, and `rest`. */
 void native_refuse_for(struct call *call, int code, const char *subject, uint64_t lease,
                        const char *rest);
-/* If the lock is paused, ends the call with a sentence that says so, followed by `consequence`. */
+/* If the lock is paused, ends the call with a sentence that says so, followed by `consequence`, and
+ * returns true. */
 bool native_refuse_paused(struct call *call, int code, const char *consequence);
-/* As notes_put(), for the note of the request. `why` may be NULL, and is made printable. */
+/* Adds the write of the candidate's status record to `txn`, as notes_put() does, with the contents
+ * from the request. `why` may be NULL, and is made printable. */
 void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
                      struct state_txn *txn);
-/* Only if the request has other addresses or units than the holder. */
+/* Adds the JSON fields `differs` and `difference` if the request has other addresses or units than
+ * the holder. */
 void native_put_difference(const struct call *call, const struct state_kv *holder, struct jw *j);
 void native_put_standing(const struct call *call, const struct state_kv *own,
                          const struct state_kv *holder, struct jw *j);

@@ -163,7 +163,7 @@ static void write_if_admitted(struct call *call)
     native_write_unless(call, objects, write_now);
 }
 
-/* Returns true if the key has the form NAME/LEASE. */
+/* Returns true if the key has the form of a lock candidate's key, NAME/LEASE. */
 static bool is_named_like_contestant(const struct blob *key)
 {
     static const char digits[] = "0123456789abcdef";
@@ -188,8 +188,9 @@ static bool may_remove_contestant(const struct call *call)
     return !is_put(call) && is_named_like_contestant(r->key);
 }
 
-/* A read comes first if the state decides about the write, because this node may lag. The state
- * chooses among several revisions of If-Match, and shows whether the key holds a lock. */
+/* Checks the user's access, and then does the put or delete. A read comes first if the outcome
+ * depends on the state, because this node may lag. The state chooses among several revisions of
+ * If-Match, and shows whether the key holds a lock. */
 static void write_key(struct call *call)
 {
     const struct admin_request *r = native_request(call);

@@ -33,8 +33,8 @@ static void reply_lease(struct call *call)
     }
 }
 
-/* A compare that always holds shows the leader that the lease is a contestant's
- * (core/state/walk.h). */
+/* Grants a new lease. For a lock candidate, the transaction gets a compare that is always true, by
+ * which the leader recognizes such a lease (core/state/walk.h). */
 void native_add_lease(struct call *call)
 {
     static const struct state_compare for_a_lock = {.type = STATE_COMPARE_VERSION,
@@ -76,7 +76,8 @@ static bool is_settled(const struct call *call)
     return call->code == 0 || call->code == -RD_ENO_LEASE || call->code == -RD_EREMOVED;
 }
 
-/* It ends no later lease with the same id. */
+/* Returns the transaction that releases a lock by revoking the call's lease. It does not revoke a
+ * later lease with the same id. */
 static struct blob *release_txn(const struct call *call)
 {
     const struct state_op revoke = {.type = STATE_OP_REVOKE,
@@ -99,8 +100,9 @@ static void repeated_release(struct call *call)
     }
 }
 
-/* A holder that has stopped for lack of a quorum is gone when the quorum returns. Without this, its
- * lock would count as held for another TTL. */
+/* Retries a release whose client has gone, while the lease still exists. A holder that has stopped
+ * for lack of a quorum is gone when the quorum returns, and its lock would otherwise count as held
+ * for another TTL. */
 static void repeat_release(struct call *call)
 {
     const struct state_lease *lease = state_lease(call_state(call), call->lease);
@@ -136,14 +138,15 @@ static bool look_for_holder(void *search, const struct state_kv *kv)
     return !native_note_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
 }
 
-/* Whatever became of the contestants that were to be skipped. */
+/* Submits the release of the lock, whether or not the preceding skip of candidates has
+ * succeeded. */
 static void release(struct call *call)
 {
     call_write(call, release_txn(call), revoked);
 }
 
-/* After the release, the next contestant may have been told that it holds the lock. So it can only
- * be skipped before. */
+/* Skips the unavailable candidates, and then releases the lock. The skip has to come first, because
+ * after the release the next candidate may already have learned that it holds the lock. */
 static void skip_and_release(struct call *call)
 {
     const struct blob *name = native_of(call)->released;
@@ -151,9 +154,10 @@ static void skip_and_release(struct call *call)
     skip_unavailable(call, cursor_over(name->data, name->size), release);
 }
 
-/* A holder releases its lock by the same request with which an operator would take the lock from
- * it, and raftd can tell the two apart in only two cases. `raftctl remove-lease` sends `unless_held`,
- * and a holder that yields, such as `raftctl lock`, never uses HTTP. */
+/* Refuses the call and returns true if it would take a lock from a holder that is another client. A
+ * holder releases its lock by the same request with which an operator would take it away, and raftd
+ * can distinguish them in only two cases: `raftctl remove-lease` sends `unless_held`, and a holder
+ * that yields, such as `raftctl lock`, never uses HTTP. */
 bool native_spare_holder(struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -190,7 +194,8 @@ static void revoke_now(struct call *call)
     }
 }
 
-/* The key of a later lease with the same id has a higher create revision. */
+/* Returns true, and sets the call's error, if the candidate with the request's fencing token is no
+ * longer in the queue. The key of a later lease with the same id has a higher create revision. */
 static bool has_left_line(struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -226,7 +231,8 @@ void native_revoke(struct call *call)
 
 /* ---- The list ---- */
 
-/* native_report_leases() leaves out a lease without a TTL. */
+/* Answers with one page of the list of leases. Leases that the user may not see get a TTL of 0, so
+ * that native_report_leases() leaves them out. */
 static void reply_page(struct call *call)
 {
     if (call_failed(call)) {

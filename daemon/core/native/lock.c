@@ -45,8 +45,9 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
     return false;
 }
 
-/* A holder that has paused gives a reason only if a unit or the provider's route is missing, or if
- * its check has failed while it was a standby. */
+/* Returns true if the status record of a paused holder says that its service is down. Such a holder
+ * gives a reason only if a unit or the provider's route is missing, or if its check has failed
+ * while it was a standby, which does not count. */
 static bool says_down(const struct note *n)
 {
     return (n->flags & (NOTE_PAUSED | NOTE_DOUBTFUL)) == NOTE_PAUSED && n->why.left;
@@ -172,7 +173,7 @@ void lock_report(struct buf *out, const struct node *node, const struct blob *na
     jw_object_end(&j);
 }
 
-/* ---- The difference between two contestants ---- */
+/* ---- The difference between two candidates ---- */
 
 static struct cursor take_word(struct cursor *words)
 {
@@ -196,8 +197,8 @@ static bool has_word(struct cursor words, struct cursor word)
     return false;
 }
 
-/* Appends the parts that `n` has and `other` lacks. It appends nothing if the parts of `other` are
- * unknown, because a client leaves out a list that is too long. */
+/* Appends the addresses and units that the candidate `n` has and `other` lacks. It appends nothing
+ * if those of `other` are unknown, because a client leaves out a list that is too long. */
 static void put_surplus(const struct note *n, const struct note *other, struct buf *out)
 {
     for (struct cursor words = n->parts; words.left && (other->parts.left || !other->setup);) {
@@ -248,7 +249,8 @@ static bool begins_a_name(const struct state *state, const char *name, size_t si
            memcmp(line->first.key, name, size) == 0;
 }
 
-/* A search in depth, which follows only the beginnings of names that exist. */
+/* Finds the lock that matches a host name, by a depth-first search that follows only the prefixes
+ * of existing names. */
 int lock_name_find(const struct state *state, const char *folded, struct state_line *out)
 {
     char name[STATE_NAME_MAX];

@@ -1,4 +1,4 @@
-/* Locks: contestants and observers. */
+/* The requests of lock candidates and of observers. */
 #include "base/crc.h"
 #include "base/err.h"
 #include "core/call/access.h"
@@ -13,7 +13,8 @@
 
 enum { TTL_DEFAULT_MS = 10000 };
 
-/* NULL: the call has ended. */
+/* Makes the call a candidate or observer of the lock in its request. Returns NULL if the user may
+ * not use the lock, which ends the call. */
 static struct contestant *begin(struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -35,7 +36,8 @@ static struct state_kv holder_of(const struct call *call)
     return lock_holder(call_state(call), native_request(call)->key);
 }
 
-/* Begins the text of the call with the holder. The caller adds fields, and ends the object. */
+/* Begins the call's JSON answer with the fields of the holder. The caller adds further fields, and
+ * ends the object. */
 static struct jw put_holder(struct call *call, const struct state_kv *holder)
 {
     struct jw json = jw_begin(call_text(call));
@@ -45,7 +47,7 @@ static struct jw put_holder(struct call *call, const struct state_kv *holder)
     return json;
 }
 
-/* ---- A contestant for which raftd waits ---- */
+/* ---- A candidate for which raftd waits ---- */
 
 static void refuse_held(struct call *call)
 {
@@ -65,7 +67,8 @@ static void refuse_held(struct call *call)
                        .json = buf_str(json)});
 }
 
-/* Even if it is large: a client that does not learn of its win would block the lock. */
+/* Answers that the client has won the lock. The answer is sent even if it is large, because a
+ * client that does not learn of its win would block the lock. */
 static void reply_won(struct call *call)
 {
     const struct state_kv holder = holder_of(call);
@@ -77,7 +80,8 @@ static void reply_won(struct call *call)
     call_reply(call, json.out);
 }
 
-/* For a client that cannot be told to wait outside the line. True: the call has ended. */
+/* Refuses the call and returns true if a pause excludes this member from the lock. This is for a
+ * client that cannot be asked to wait outside the queue. */
 static bool is_kept_out(struct call *call)
 {
     const struct pause pause = native_pause_of(call);
@@ -129,7 +133,7 @@ void native_unlock(struct call *call)
     call_write(call, contest_resign(&call->contestant->contest), unlocked);
 }
 
-/* ---- A contestant that asks again by itself. It leaves by the revocation of its lease ---- */
+/* ---- A candidate that asks again by itself. It leaves by the revocation of its lease ---- */
 
 static void entered(struct call *call)
 {
@@ -139,7 +143,9 @@ static void entered(struct call *call)
     }
 }
 
-/* After a reload it enters again, and a second mark would look like a choice. */
+/* Submits the transaction that joins the queue, with the candidate's status record. The flag
+ * OWN_CHOSEN is put only once, because a candidate joins again after a reload, and a second put
+ * would be mistaken for the choice of a planned move. */
 static void enter_now(struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -185,7 +191,9 @@ void native_enter(struct call *call)
     }
 }
 
-/* An evicted holder may take its time to stop, but one whose key is gone may not. */
+/* Ends the call and returns true if its lease is evicted and its key still exists. An evicted
+ * holder may take its time to stop, but a holder whose key is gone may not, so that one gets
+ * another error. */
 static bool refuse_evicted(struct call *call)
 {
     struct state_kv own;
@@ -199,14 +207,15 @@ static void marked(struct call *call)
     call_reply(call, NULL);
 }
 
-/* After the answer, which must not wait for a disk. If the write fails, the next renewal repeats
- * it. */
+/* Writes the updates that plan_marks() has prepared. It runs after the answer, which must not wait
+ * for a disk. If the write fails, the next renewal repeats it. */
 static void mend_marks(struct call *call)
 {
     call_write(call, blob_take(&call->txn), marked);
 }
 
-/* A holder that is leaving does not start again, although its work does not run either. */
+/* Returns true if the call's client holds the lock and is starting its work again. A holder that is
+ * leaving does not count, although its work does not run either. */
 static bool starts_again(const struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -216,7 +225,9 @@ static bool starts_again(const struct call *call)
            call->contestant->contest.member && holder_of(call).lease == call->lease;
 }
 
-/* `flags` are those that raftd adds to the note. */
+/* Prepares a write that updates the candidate's status record and flags, or skips differing
+ * candidates. The write runs after the answer. `flags` are those that raftd adds to the status
+ * record. */
 static void plan_marks(struct call *call, uint32_t flags)
 {
     const struct admin_request *r = native_request(call);
@@ -278,7 +289,8 @@ static void renew(struct call *call)
     call_ask(call, ASK_RENEW, call_deadline(call), reply_standing);
 }
 
-/* The read comes first, because the answer says which contestant holds the lock now. */
+/* Renews a candidate's lease, and answers with its state in the queue. A read comes first, because
+ * the answer says which candidate holds the lock now. */
 void native_hold(struct call *call)
 {
     if (begin(call)) {
@@ -345,7 +357,9 @@ static void watch_span(struct call *call, struct span span)
     call_watch(call, watch_open(state_watches(call_state(call)), &wish));
 }
 
-/* The first watch is that of the line. A contestant knows its own note. */
+/* Replaces the call's watches on the flags of `lease` and on the lock's pause. The first watch, on
+ * the queue, stays. Only an observer also watches the status record, because a candidate knows its
+ * own. */
 static void watch_marks(struct call *call, uint64_t lease)
 {
     struct own_key bounds[2];
@@ -363,8 +377,8 @@ static void watch_marks(struct call *call, uint64_t lease)
     buf_done(&key);
 }
 
-/* Not 0, and it changes with everything that the client acts on. A drain does not wake a holder, so
- * that a move can choose its successor first. */
+/* Returns a nonzero hash of everything that a lock's watcher acts on, to detect changes. A drain
+ * does not change it for the holder, so that a move can choose the successor first. */
 static uint64_t news_of(const struct call *call, const struct state_kv *holder, uint64_t lease)
 {
     const struct own_contestant c = own_contestant(call_state(call), lease);
@@ -384,8 +398,9 @@ static uint64_t news_of(const struct call *call, const struct state_kv *holder, 
     return hash64(lock_mark(holder), facts, sizeof facts) | 1U;
 }
 
-/* Several changes of the holder between two steps are sent as one. A contestant names its lease, so
- * that it learns of its own marks, and of the loss of its key, before the next renewal. */
+/* Sends the lock's holder to a watcher whenever something has changed. Several changes between two
+ * steps are sent as one. A candidate passes its lease, so that it learns of its own flags, and of
+ * the loss of its key, before the next renewal. */
 static void follow(struct call *call)
 {
     if (call_blocks(call, follow)) {
@@ -430,7 +445,7 @@ static void reply_evicted(struct call *call)
     native_reply(call);
 }
 
-/* If the holder has left meanwhile, the purpose is met. */
+/* Answers an eviction after its write. If the holder has left meanwhile, that counts as success. */
 static void evicted(struct call *call)
 {
     call->code = call->code == -RD_ECONFLICT || call->code == -RD_ENO_LEASE ? 0 : call->code;

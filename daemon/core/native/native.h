@@ -1,4 +1,4 @@
-/* native.h - raftd's own vocabulary for keys, leases and locks. The admin socket and the paths under
+/* native.h - raftd's own methods for keys, leases and locks. The admin socket and the paths under
  * /v1/ make the same requests and get the same JSON. Pure. Threads: that of the node. */
 #ifndef RAFTD_CORE_NATIVE_NATIVE_H
 #define RAFTD_CORE_NATIVE_NATIVE_H
@@ -13,14 +13,14 @@ enum native_op {
     NATIVE_DELETE,
     NATIVE_WATCH,
     NATIVE_GRANT,
-    NATIVE_LEASES, /* the one with the request's id, or a page of all */
+    NATIVE_LEASES, /* the lease with the request's id, or a page of all leases */
     NATIVE_RENEW,
     NATIVE_REVOKE,
-    NATIVE_LOCK, /* waits until the client holds it */
+    NATIVE_LOCK, /* waits until the client holds the lock */
     NATIVE_UNLOCK,
-    NATIVE_ENTER, /* these two never wait, so that a client can outlast a restart of raftd */
+    NATIVE_ENTER, /* these two never wait, so that a client survives a restart of raftd */
     NATIVE_HOLD,
-    NATIVE_NOTE, /* instead, for a contestant that is outside the line */
+    NATIVE_NOTE, /* replaces HOLD for a candidate that is outside the queue */
     NATIVE_HOLDER,
     NATIVE_WATCH_HOLDER,
     NATIVE_EVICT,
@@ -39,15 +39,16 @@ enum native_op {
 extern const struct method native_methods[NATIVE_OPS];
 
 struct native_options { /* what the admin protocol has no field for */
-    uint64_t wait_ms;   /* for a lock */
-    uint32_t beat_ms;   /* between two heartbeats of a stream; 0: it has none */
+    uint64_t wait_ms;   /* how long to wait for a lock */
+    uint32_t beat_ms;   /* interval of a stream's heartbeats; 0 for none */
     bool is_raw;        /* the answer is the value of the key instead of JSON */
     bool is_http;       /* the request has come by a path under /v1/ */
 };
 
-/* As call_new(). The request has passed the check of its operation (request.h), and its blobs are
- * taken. The sink gets each answer as a struct buf, and each message as a struct native_news.
- * After a get or a put, the call's `result.revision` is the mod_revision of the key. */
+/* Creates a call for a native request, as call_new() does. The request must have passed the check
+ * of its operation (request.h), and the call takes over its blobs. The sink gets each answer as a
+ * struct buf, and each message as a struct native_news. After a get or a put, the call's
+ * `result.revision` is the mod_revision of the key. */
 struct call *native_call(struct entrance *entrance, const struct method *method,
                          struct admin_request *request, const struct native_options *options,
                          const struct sink *sink, void *client);

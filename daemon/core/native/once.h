@@ -1,4 +1,4 @@
-/* once.h - what became of the runs of a job. Threads: that of the state. */
+/* once.h - the results of the runs of a job. Threads: that of the state. */
 #ifndef RAFTD_CORE_NATIVE_ONCE_H
 #define RAFTD_CORE_NATIVE_ONCE_H
 
@@ -7,7 +7,7 @@
 
 struct run_result {
     const char *state;   /* of the last run, as in its JSON */
-    uint64_t success_ms; /* the end of the last run that succeeded; 0: none is known */
+    uint64_t success_ms; /* the end of the last successful run; 0 if none is known */
     uint32_t failures;   /* runs since then that failed, died or were not started */
 };
 
@@ -16,14 +16,15 @@ void run_put(struct jw *j, const char *key, const struct state *state, const str
 
 enum { RUN_LIST_MAX = 256, RUN_LIST_HOST_MAX = 100 };
 
-struct run_list { /* for clients without rights. It borrows from the state until its next change */
+struct run_list { /* for unprivileged clients; borrows from the state until it changes */
     const struct state *state;
     uint32_t limit, count; /* of rows. The limit is at most RUN_LIST_MAX */
-    uint64_t all, failed;  /* jobs, also those without a row */
+    uint64_t all, failed;  /* numbers of jobs, including those without a row */
     struct run_record rows[RUN_LIST_MAX];
 };
 
-/* `state` and `limit` are set, and the rest is zero. Failed jobs come first. It reads all records. */
+/* Fills a list with the last run of each job, failed jobs first. The caller sets `state` and
+ * `limit`, and zeroes the rest. It reads all records. */
 void run_list_fill(struct run_list *l);
 
 #endif

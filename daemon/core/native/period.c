@@ -37,7 +37,7 @@ static uint64_t slack_of(uint64_t every_ms)
     return min_u64(SHORTEST(every_ms) / 4, SLACK_MS_MAX);
 }
 
-/* The least time between the timers of two periods. */
+/* Returns the shortest possible time between the timers of two consecutive periods. */
 static uint64_t shortest_gap(uint64_t every_ms)
 {
     return every_ms - 2 * slack_of(every_ms);
@@ -48,7 +48,9 @@ static bool is_far_after(uint64_t time, uint64_t earlier, uint64_t every_ms)
     return time > earlier + LONGEST(every_ms) + CLOCKS_APART_MS;
 }
 
-/* A clock that is ahead looks like a long pause of the job, unless it is known. */
+/* Returns true if `fired` comes from a clock that is far from that of the last run. A clock that is
+ * ahead cannot be distinguished from a long pause of the job, unless `last->ahead` has recorded
+ * it. */
 static bool is_other_clock(const struct run_times *last, uint64_t every_ms, uint64_t fired)
 {
     return is_far_after(last->fired, fired, every_ms) ||

@@ -23,12 +23,14 @@ enum period_verdict {
     PERIOD_OTHER_CLOCK, /* not due, and the clocks are far apart */
 };
 
-/* `every_ms` is 0 for the months of the calendar in UTC.
- * `last` is NULL if the job has never run. `next` gets the times to store: with the new run if one is due.
- * After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if `waits` has changed. */
+/* Decides whether a job whose timer fired at `fired` is due. `every_ms` is 0 for calendar months in
+ * UTC. `last` is NULL if the job has never run. `next` gets the times to store, with the new run if
+ * one is due. After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if `waits` has
+ * changed. */
 enum period_verdict period_judge(const struct run_times *last, uint64_t every_ms, uint64_t fired,
                                  struct run_times *next);
-/* True: a run at this time cannot be from another clock than the last one, and no such clock waits. */
+/* Returns true if `fired` is so close to the last run that it cannot come from a very different
+ * clock, and no client with such a clock is waiting. */
 bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fired);
 
 #endif

@@ -9,7 +9,7 @@
 #include "core/state/answer.h"
 
 enum {
-    LEASE_KEYS_MAX = 1000,  /* that are listed with a lease */
+    LEASE_KEYS_MAX = 1000,  /* keys that are listed with a lease */
     LEASES_BYTES = 1 << 20, /* a longer list of leases continues in the next reply */
     PAST_KEYS_MAX = 10000,  /* in one list at an earlier revision */
 };

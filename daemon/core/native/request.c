@@ -140,8 +140,9 @@ static void require(const struct blob *key, enum state_relation relation, uint64
                                .number = revision};
 }
 
-/* All compares have to hold, so only one revision of If-Match can become one: the key's own, if it
- * is listed. The others are older, and a key never gets such a revision again. */
+/* Returns the one revision of If-Match that the transaction compares with: the key's present
+ * revision, if it is listed. All compares have to hold, so only one can be used. The others are
+ * older, and a key never gets such a revision again. */
 static uint64_t revision_to_match(const struct admin_request *r, const struct state *state)
 {
     const struct admin_tags *tags = &r->conditions->match;
@@ -154,7 +155,7 @@ static uint64_t revision_to_match(const struct admin_request *r, const struct st
             }
         }
     }
-    return tags->count ? tags->revisions[0] : INT64_MAX; /* no key has that one */
+    return tags->count ? tags->revisions[0] : INT64_MAX; /* no key has INT64_MAX */
 }
 
 static void require_revisions(const struct admin_request *r, const struct state *state,

@@ -15,18 +15,25 @@ const char *native_check_lease(const struct admin_request *r);
 const char *native_check_ttl(const struct admin_request *r);
 const char *native_check_after(const struct admin_request *r);
 const char *native_check_watch(const struct admin_request *r);
-const char *native_check_write(const struct admin_request *r); /* a put, with or without a lease */
-const char *native_check_name(const struct admin_request *r);  /* `key` names a lock */
-const char *native_check_contestant(const struct admin_request *r); /* and it has a lease */
-const char *native_check_any_name(const struct admin_request *r);   /* or there is no `key` */
+/* Checks a put with or without a lease. Returns NULL, or what is wrong. */
+const char *native_check_write(const struct admin_request *r);
+/* Checks that the request's `key` is a valid lock name. Returns NULL, or what is wrong. */
+const char *native_check_name(const struct admin_request *r);
+/* Checks that the request has a valid lock name and a lease. Returns NULL, or what is wrong. */
+const char *native_check_contestant(const struct admin_request *r);
+/* Checks that the request's `key` is absent or a valid lock name. Returns NULL, or what is
+ * wrong. */
+const char *native_check_any_name(const struct admin_request *r);
 const char *native_check_run(const struct admin_request *r);
 
-/* One key, or all with a prefix, which may be NULL. The span borrows `key` and `end`. */
+/* Returns the span of one key, or of all keys with a prefix, which may be NULL. The span borrows
+ * `key` and `end`. */
 struct span native_span(const struct blob *key, bool is_prefix, uint8_t end[STATE_KEY_MAX]);
-struct state_op native_grant(const struct admin_request *r); /* of its `lease` and `ttl_ms` */
-/* The transaction of put and del: the conditions, a grant if a put has a TTL, then one operation.
- * If the request names a lock, lock_admits() must be true for this state. Replaces what is in
- * `out`. 0, or -RD_ETOO_LARGE. */
+/* Returns the operation that grants the request's `lease` with its `ttl_ms`. */
+struct state_op native_grant(const struct admin_request *r);
+/* Encodes the transaction of a put or delete into `out`, replacing its contents: the conditions, a
+ * grant if a put has a TTL, and then the operation. If the request names a lock, lock_admits() must
+ * be true for this state. Returns 0 or -RD_ETOO_LARGE. */
 int native_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
                struct buf *out);
 

@@ -1,4 +1,5 @@
-/* The note of a contestant (core/state/notes.h), and what it is told about the others. */
+/* The status record of a lock candidate (core/state/notes.h), and what the candidate learns about
+ * the others. */
 #include <inttypes.h>
 
 #include "base/minmax.h"
@@ -19,7 +20,8 @@ struct cursor native_lock_name(const struct call *call)
     return cursor_over(name->data, name->size);
 }
 
-/* 0: the request names none, or no member has that name. */
+/* Returns the member that the request prefers as the holder, or 0 if it names none or no such
+ * member exists. */
 static raft_id preferred_member(const struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -40,7 +42,8 @@ struct pause native_pause_of(const struct call *call)
     return pauses_find(call_state(call), native_lock_name(call));
 }
 
-/* The flags that say why the client has to stay outside the line. 0: it need not. */
+/* Returns the status flags that say why the client has to stay outside the queue, or 0 if it need
+ * not. */
 static uint32_t exclusion_of(const struct call *call)
 {
     const struct pause pause = native_pause_of(call);
@@ -94,7 +97,8 @@ static struct cursor parts_of(const struct admin_request *r)
     return printable(r->parts, r->parts ? r->parts->size : 0);
 }
 
-/* A contestant that has nothing to say gets no note. */
+/* Adds the write of the candidate's status record to `txn`. A candidate that has nothing to report
+ * gets no record. */
 void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
                      struct state_txn *txn)
 {
@@ -121,7 +125,7 @@ void native_put_note(const struct call *call, uint32_t flags, struct blob *why, 
     }
 }
 
-/* Does a contestant wait behind this one that passes its check, and could take over? */
+/* Returns true if a candidate waits behind `at` that passes its check and could take over. */
 static bool is_outdone(const struct call *call, struct state_kv at)
 {
     const struct state *state = call_state(call);
@@ -139,10 +143,10 @@ static bool is_outdone(const struct call *call, struct state_kv at)
     return false;
 }
 
-/* Does a contestant wait behind this one that has not had its turn, and could take over? A check
- * that fails there is no obstacle, because it may pass with the lock. A contestant that differs
- * counts only for the holder, and only if no other one waits, because skip_differing() would move
- * it back. */
+/* Returns true if a candidate waits behind `at` that has not had its turn and could take over. A
+ * check that fails there is no obstacle, because it may pass with the lock. A candidate that
+ * differs from the holder counts only if `at` holds the lock and no other candidate waits, because
+ * skip_differing() would move it back. */
 static bool precedes_untried(const struct call *call, struct state_kv at, bool holds)
 {
     const uint32_t obstacles = STANDBY_KNOWN & ~(uint32_t)STANDBY_FAILS_CHECK;
@@ -165,7 +169,8 @@ static bool precedes_untried(const struct call *call, struct state_kv at, bool h
     return has_differing && !has_alike;
 }
 
-/* Says whether a better contestant waits behind this one, unless its work runs. */
+/* Adds the JSON fields `outdone` and `last_resort`, which say whether a better candidate waits
+ * behind `own`. They are left out while its work runs. */
 static void put_rank(const struct call *call, const struct state_kv *own, bool holds, struct jw *j)
 {
     const struct admin_request *r = native_request(call);
@@ -180,7 +185,8 @@ static void put_rank(const struct call *call, const struct state_kv *own, bool h
     }
 }
 
-/* NULL: the history does not know the lock. */
+/* Returns the history record of the request's lock, or NULL if the history does not know the
+ * lock. */
 static const struct lock_record *record_of(const struct call *call)
 {
     const struct cursor name = native_lock_name(call);
@@ -188,7 +194,8 @@ static const struct lock_record *record_of(const struct call *call)
     return lock_history_find(node_lock_history(call->calls->config.node), name.data, name.left);
 }
 
-/* Of the holders on this member, since the last one that has left in good order. */
+/* Returns how many holders on this member have recently failed, since the last one that left
+ * without a failure. */
 static uint64_t failures_here(const struct call *call)
 {
     const struct lock_record *r = record_of(call);
@@ -218,7 +225,8 @@ static bool differs_from(const struct call *call, const struct note *of_holder)
     return of_holder->flags && !is_alike(call, of_holder);
 }
 
-/* Do more contestants have the addresses and units of this one than those of the holder? */
+/* Returns true if more candidates have the addresses and units of this request than have those of
+ * the holder. */
 static bool outnumbers(const struct call *call, struct state_kv at, const struct note *of_holder)
 {
     const struct state *state = call_state(call);
@@ -235,7 +243,10 @@ static bool outnumbers(const struct call *call, struct state_kv at, const struct
     return lead > 0;
 }
 
-/* Two contestants that each prefer their own member must not take the lock from each other. */
+/* Returns true if a candidate on the preferred member may ask for the lock. It may not if the
+ * holder is preferred too, because two candidates that each prefer their own member would take the
+ * lock from each other. A candidate that differs from the holder must have more candidates like
+ * it. */
 static bool may_take_over(const struct call *call, const struct state_kv *holder)
 {
     const struct note of_holder =
@@ -270,8 +281,8 @@ void native_put_difference(const struct call *call, const struct state_kv *holde
     }
 }
 
-/* Returns true if the lock follows the leader, and this member leads. Its holder is then not told of a
- * drain yet, because it would move the lock to a follower. */
+/* Returns true if the lock follows the leader, and this member leads. A drain is then not reported
+ * to the holder yet, because the holder would move the lock to a follower. */
 static bool stays_with_leader(const struct call *call)
 {
     struct raft_view view;

@@ -83,7 +83,8 @@ void native_write_unless(struct call *call, native_objection *objects, call_step
     }
 }
 
-/* Level 1 has no leases, and a wrong id must not raise the level. */
+/* Returns true, and sets the call's error to "no such lease", if the cluster is at level 1. That
+ * level has no leases, and a wrong id must not raise the level. */
 bool native_lacks_leases(struct call *call)
 {
     if (state_level(call_state(call)) > 1) {

@@ -1,5 +1,5 @@
-/* The stream of the changes of keys. Events are read from the history only while the client has
- * room, so a slow client costs no memory. If it falls behind the history, its watch is
+/* The stream of the changes of keys. Events are read from the history only while the client can
+ * take them, so a slow client costs no memory. If it falls behind the history, its watch is
  * cancelled. */
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include "core/native/report.h"
 #include "core/native/request.h"
 
-enum { NEWS_EVENTS = 256, NEWS_BYTES = 64 << 10 }; /* one message ends at either */
+enum { NEWS_EVENTS = 256, NEWS_BYTES = 64 << 10 }; /* a message ends at either limit */
 
 static void refuse_compacted(struct call *call)
 {
@@ -37,7 +37,8 @@ static void tell_revision(struct call *call)
     }
 }
 
-/* Sends at most one message. Returns the result of the last read. */
+/* Reads changes from the call's watch, and sends at most one message with them. Returns the result
+ * of the last read. */
 static enum watch_found send_changes(struct call *call)
 {
     struct watch *w = call->watches->open;
@@ -126,10 +127,10 @@ static void begin(struct call *call)
     follow(call);
 }
 
-/* A watch from a revision that this node has needs no leader, unless the node is behind. For a
- * later revision, a read shows whether it exists. The watch is open meanwhile, because the history
- * may be shorter than what the node has to catch up. A watch without a revision begins after all
- * writes that were acknowledged before it. */
+/* Starts a watch on keys. A watch from a revision that this node has needs no leader, unless the
+ * node is behind. For a later revision, a read shows whether it exists. The watch is open
+ * meanwhile, because the history may be shorter than what the node has to catch up. A watch without
+ * a revision begins after all writes that were acknowledged before it. */
 void native_watch(struct call *call)
 {
     const struct admin_request *r = native_request(call);
