@@ -36,7 +36,8 @@ static struct client_group *add_group(struct clients *c, const char *name)
     return &c->groups[c->count++];
 }
 
-/* The application that a group stands for. Empty: any. NULL: it is a directory. */
+/* Returns the name of the application that a group stands for, "" for any application, or NULL if
+ * the group is a key directory. */
 static const char *label_of(const struct client_group *g)
 {
     return g->name[0] && !strchr(g->name, '/') ? g->name + strnlen(g->name, sizeof exec_name)
@@ -57,7 +58,8 @@ static bool has_application(const struct cluster_view *v, const char *label)
     return applications_view_find(&view, label)->copies & cluster_view_bit(v, v->self);
 }
 
-/* NULL: the key does not count. */
+/* Returns the group for the directory of a listed key, or NULL if the key does not count. Before
+ * the maintenance work, a missing group is added. */
 static struct client_group *group_of(struct clients *c, const json_t *listed, const char *lease)
 {
     struct buf key = BUF_INIT, name = BUF_INIT;
@@ -100,7 +102,7 @@ static void count_lease(struct clients *c, const json_t *lease, uint64_t waited_
     }
 }
 
-/* The caller frees the answer, also after an error. */
+/* Lists all leases of the cluster. The caller frees the answer, also after an error. */
 static int list_leases(struct drain *d, json_t **answer, struct ctl_error *e)
 {
     const struct invocation all = {.command = command_find(d->ctl->commands, "leases")};
@@ -161,7 +163,8 @@ int clients_count(struct clients *c, struct drain *d, const struct cluster_view 
     return count_all(c, d, v, e);
 }
 
-/* An application renews a short lease. A long one only lets a key expire. */
+/* Returns true if the group's keys seem to belong to a running application, which renews a short
+ * lease. A long lease only lets a key expire. */
 static bool is_of_application(const struct client_group *g)
 {
     return !g->is_queue && g->found.ttl_ms && g->found.ttl_ms <= ABSENCE_LIMIT_MS;
@@ -177,7 +180,8 @@ const char *clients_of_application(const struct clients *c)
     return NULL;
 }
 
-/* The first directory of this lease, if none of its directories has a key of another lease. */
+/* Returns the first application directory among the keys of this lease. Returns NULL if there is
+ * none, or if any of the lease's directories has a key of another lease. */
 static const char *lone_directory(struct clients *c, const json_t *lease)
 {
     const struct client_group *first = NULL;
@@ -252,7 +256,8 @@ int clients_look(struct clients *c, struct drain *d, const struct cluster_view *
     for (uint32_t i = 0; i < c->count; i++) {
         struct client_group *g = &c->groups[i];
 
-        g->found.ttl_ms = g->is_queue ? 0 : g->found.ttl_ms; /* its place is proof enough */
+        /* its place in the queue is proof enough */
+        g->found.ttl_ms = g->is_queue ? 0 : g->found.ttl_ms;
         g->verdict = absence_judge(&g->absence, g->found, mono_now_ms() - c->began);
         c->worst = g->verdict > (c->worst ? c->worst->verdict : ABSENCE_BACK) ? g : c->worst;
     }

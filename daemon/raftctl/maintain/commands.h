@@ -9,13 +9,14 @@ call_fn drain_member, undrain_member;
 int judge_drain(const json_t *answer, struct ctl_error *e);
 render_fn render_drain, render_undrain;
 
-call_fn take_out_remove, take_out_demote; /* take_out.c. The first also replaces */
+/* take_out.c. take_out_remove() also runs `replace-server` */
+call_fn take_out_remove, take_out_demote;
 extern const char take_out_details[], take_out_replace_details[];
 
 call_fn outage_check_and_transfer; /* outage.c */
 
 extern const char maintain_details[]; /* usage.c */
 run_fn maintain_run;                  /* maintain.c */
-run_fn preview_run;                   /* preview.c: --dry-run of all these */
+run_fn preview_run;                   /* preview.c: --dry-run of all these commands */
 
 #endif

@@ -1,5 +1,5 @@
-/* drain.h - takes the locks from a member: for `drain` and `maintain` from this one, and before a
- * removal from any. rules/departure.h decides. Threads: one. */
+/* drain.h - moves the locks off a member: off the local member for `drain` and `maintain`, and off
+ * any member before a removal. rules/departure.h makes the decisions. Threads: one. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_DRAIN_H
 #define RAFTD_RAFTCTL_MAINTAIN_DRAIN_H
 
@@ -8,54 +8,57 @@
 #include "raftctl/maintain/rules/departure.h"
 #include "raftctl/maintain/rules/maintenance.h"
 
-enum { DRAIN_LOOK_MS = 100 };    /* between two looks */
-enum { DRAIN_NOTICE_MS = 3000 }; /* a contestant has learnt by then that its member has changed */
+enum { DRAIN_LOOK_MS = 100 };    /* between two polls */
+enum { DRAIN_NOTICE_MS = 3000 }; /* by then, a candidate has noticed a change of its member */
 enum { DRAIN_REMAINS = 1, DRAIN_UNDER_WAY = 5 }; /* exit statuses */
 
 struct drain_meaning {
-    const char *name, *text; /* for programs; the beginning of a message */
+    const char *name, *text; /* the state's name in JSON; the beginning of its message */
     int status;
     enum maintenance_locks outlook;
     enum obstacle obstacle;
-    const char *after_proof; /* if set, the time of the proof and this follow the text */
+    const char *after_proof; /* if set, the proof time and this string follow `text` */
 };
 extern const struct drain_meaning drain_meanings[DEPARTURE_STATES];
 
-struct drain_row { /* a lock in which the member has taken part */
+struct drain_row { /* a lock that the member has held or waited for */
     char *label, *message;
-    json_t *fences; /* only for the answer: the first one of each member on which it is starting */
+    /* for the answer: the first fencing token of each member on which the service is starting */
+    json_t *fences;
     struct departure departure;
     enum departure_state state;
-    enum obstacle obstacle; /* of that state */
-    uint64_t recalled;      /* the fence of the last holder that was asked to give the lock back */
-    bool is_shown;          /* before the member is drained, only the locks that cannot move are */
-    bool has_left;          /* the member has released it, and a SIGKILL was reported */
-    bool is_told;           /* the caller sets it, and a new message clears it */
+    enum obstacle obstacle; /* the obstacle that `state` causes */
+    uint64_t recalled; /* fencing token of the last holder that was asked to give the lock back */
+    bool is_shown;     /* before the member is drained, only the locks that cannot move are shown */
+    bool has_left;     /* the member has released the lock, and any SIGKILL has been reported */
+    bool is_told;      /* the caller has printed `message`; a new message clears it */
 };
 
-struct drain { /* set the first three, and zero the others */
+struct drain { /* set the first three fields, and zero the others */
     struct ctl *ctl;
     const struct invocation *inv;
     enum planned_step step;
     uint32_t member;
     uint32_t leader; /* only `maintain` sets it; 0: none is known */
-    bool is_set;     /* the member is drained. Until then a look only checks */
+    bool is_set;     /* the member is drained. Until then, a poll only checks the locks */
     mono_ms noticed_at;
-    bool has_told_of_check; /* that one is slow */
+    bool has_told_of_check; /* a slow check has been reported */
     bool is_checked;        /* a standing check applies to this host */
 
     struct locks_view list;
     struct drain_row *rows;
     uint32_t count, capacity;
-    json_t *places;                 /* in `rows`, by label */
-    int status;                     /* the highest of the rows that are shown */
-    enum maintenance_locks outlook; /* the worst of those */
+    json_t *places;                 /* maps a label to its index in `rows` */
+    int status;                     /* the highest exit status among the rows that are shown */
+    enum maintenance_locks outlook; /* the worst state among those rows */
     uint32_t obstacles;
-    uint64_t later_fence; /* from this one on, holders have come after the first look */
+    /* holders with this or a higher fencing token came after the first poll */
+    uint64_t later_fence;
 
-    /* In a removal, the member is drained by a mark, and the caller prints the rows. */
+    /* In a removal, the member is drained by a flag in the cluster, and the caller prints the
+     * rows. */
     const char *why_unasked; /* why no holder can be asked; NULL: they can */
-    uint64_t lease;          /* of that mark; 0: none */
+    uint64_t lease;          /* the lease of that flag; 0: none */
     mono_ms renew_at;
 };
 
@@ -65,38 +68,51 @@ struct drain { /* set the first three, and zero the others */
 /* NOLINTEND(bugprone-macro-parentheses) */
 
 #define DRAIN_PROOF_VARIABLE "RAFTCTL_MAINTAIN_PROOF"
-/* Returns how long the next copy has to last before a maintenance. Tests shorten that time by the
- * variable. 0: its value is bad. */
+/* Returns how long the next instance of a service has to run before a maintenance may begin, in ms.
+ * Tests shorten that time with DRAIN_PROOF_VARIABLE. Returns 0 if the variable's value is
+ * invalid. */
 uint64_t drain_proof_ms(void);
-void drain_put_proof(struct buf *out, const char *after); /* "5s", and then `after` */
+/* Appends drain_proof_ms() as text, such as "5s", and then `after`. */
+void drain_put_proof(struct buf *out, const char *after);
 
 /* Returns true if this is a maintenance that may stop a service that has no standby. */
 bool drain_stops_services(const struct drain *d);
 
-void drain_forget(struct drain *d); /* all rows */
+void drain_forget(struct drain *d); /* Drops the state of all tracked locks. */
 void drain_done(struct drain *d);
 
-uint32_t drain_patience(const struct drain *d); /* for one request or check, in ms */
-/* Takes the key of the request. The caller owns the answer. NULL: see the error. */
+/* Returns the timeout for one request or check, in ms. */
+uint32_t drain_patience(const struct drain *d);
+/* Sends a request to raftd, and releases the request's key. Returns the answer, which the caller
+ * owns, or NULL with the error. */
 json_t *drain_ask(struct drain *d, struct admin_request req, struct ctl_error *e);
-/* The next six return 0, or a negative code and the error. */
+/* Sends a request to raftd and discards the answer. This and the next five functions return 0, or a
+ * negative code and the error. */
 int drain_order(struct drain *d, struct admin_request req, struct ctl_error *e);
 int drain_status(struct drain *d, struct cluster_view *out, struct ctl_error *e);
-int drain_catch_up(struct drain *d, struct ctl_error *e);   /* a read, which needs a quorum */
-int drain_keep_lease(struct drain *d, struct ctl_error *e); /* adds it, or renews it if it is due */
-int drain_list(struct drain *d, struct ctl_error *e);       /* only sets `list` */
+/* Makes a linearizable read, so that the local raftd is up to date. This needs a quorum. */
+int drain_catch_up(struct drain *d, struct ctl_error *e);
+/* Creates the lease of a removal's drain, or renews it if that is due. */
+int drain_keep_lease(struct drain *d, struct ctl_error *e);
+/* Reads all locks into `d->list`, without moving any. */
+int drain_list(struct drain *d, struct ctl_error *e);
 /* Reads all locks, and asks the member's holders to step down. It waits for no program, so all
- * stop in parallel. */
+ * programs stop in parallel. */
 int drain_look(struct drain *d, struct ctl_error *e);
 
-/* Returns true if this lock of `list` would have nowhere to run without the member. */
+/* Returns true if the service under this lock would have nowhere to run without the drained
+ * member. */
 bool drain_strands(const struct drain *d, const struct listed_lock *lock);
-/* Has no standby kept this lock, and does the member not hold it again, by `list`? */
+/* Returns true if no standby has kept this lock, and `d->list` shows that the drained member has
+ * not got it back. */
 bool drain_misses(const struct drain *d, const struct drain_row *row);
-void drain_reclaim(struct drain *d); /* asks raftd to move each such lock to the member */
+/* Asks raftd to move each lock that no standby has kept back to the member. */
+void drain_reclaim(struct drain *d);
 
-struct drain_row *drain_row_of(struct drain *d, const char *label); /* adds it if it is new */
+/* Returns the entry of the lock with this label, and adds it if it is new. */
+struct drain_row *drain_row_of(struct drain *d, const char *label);
 bool drain_row_is_awaited(const struct drain_row *row);
-json_t *drain_row_json(const struct drain_row *row); /* the caller owns it */
+/* Returns the lock's state and message as a JSON object, which the caller owns. */
+json_t *drain_row_json(const struct drain_row *row);
 
 #endif

@@ -40,7 +40,8 @@ static int status_of(pid_t pid)
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-/* If SIGCHLD is ignored, a child leaves no status. */
+/* Forks, after resetting SIGCHLD, because a child leaves no exit status if that signal is
+ * ignored. */
 static pid_t new_child(void)
 {
     (void)signal(SIGCHLD, SIG_DFL);
@@ -56,7 +57,9 @@ static void note_process(pid_t pid, const char *program)
     }
 }
 
-/* Until the exec, this process shares the lock of the record. So no repeat can miss it. */
+/* Records the child's process id, and then executes the program in the child. Until the exec, the
+ * child shares the lock of the maintenance record, so a repeated command cannot miss the
+ * process. */
 [[noreturn]] static void become_program(char *const *argv, const sigset_t *mask)
 {
     note_process(getpid(), argv[0]);
@@ -69,8 +72,8 @@ static void note_process(pid_t pid, const char *program)
 }
 
 struct relay {
-    sigset_t awaited; /* blocked */
-    int number;       /* of the last signal; 0: none */
+    sigset_t awaited; /* these signals are blocked */
+    int number;       /* the last signal received; 0: none */
     bool has_spread;  /* Ctrl-C has reached the whole process group */
 };
 
@@ -87,7 +90,8 @@ static sigset_t awaited_signals(void)
     return set;
 }
 
-/* A shell dies of a signal without passing it on. Its children then become those of raftctl. */
+/* Forwards the last received signal to the child, unless it has got it already. raftctl also
+ * becomes a subreaper, because a shell dies of a signal without passing it on to its children. */
 static void pass_on(const struct relay *r, pid_t pid)
 {
     if (r->number) {
@@ -120,7 +124,8 @@ static int relay_until_end(struct relay *r, pid_t pid)
     return status_of(pid);
 }
 
-/* A daemon that the program has started has left the process group. 0: there is none. */
+/* Returns the process id of an adopted child that is still in raftctl's process group, or 0 if
+ * there is none. This skips the daemons that the program has started, which have left the group. */
 static pid_t next_orphan(void)
 {
     const int fd = open("/proc/thread-self/children", O_RDONLY | O_CLOEXEC);
@@ -158,7 +163,8 @@ int host_run(char *const *argv)
     return status;
 }
 
-/* A script has no terminal, so it cannot ask the user, and Ctrl-C reaches only raftctl. */
+/* Returns a runner task for a script. The script gets no terminal, so it cannot prompt the user,
+ * and Ctrl-C reaches only raftctl. */
 static struct runner_task task_of(const char *const *argv, uint64_t limit_ms)
 {
     return (struct runner_task){.argv = argv,
@@ -168,7 +174,8 @@ static struct runner_task task_of(const char *const *argv, uint64_t limit_ms)
                                 .limit_ms = limit_ms};
 }
 
-/* `why` has the name of the check, and gets the rest of the sentence. */
+/* Runs one check, and returns true if it succeeds. `why` contains the name of the check on entry,
+ * and the reason for a failure is appended to it. */
 static bool passes(struct drain *d, const char *const *argv, struct buf *why, bool *has_output)
 {
     const struct runner_task task = task_of(argv, drain_patience(d));
@@ -238,7 +245,8 @@ static bool exists(const char *path)
     return faccessat(AT_FDCWD, path, F_OK, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT;
 }
 
-/* A check that cannot run must not count as passed. */
+/* Lists the checks in a directory, which need not exist. Returns false and sets `why` if the
+ * directory is unreadable or a check cannot run, because such a check must not count as passed. */
 static bool list_checks(const char *directory, struct hook_list *checks, struct buf *why)
 {
     if (!exists(directory)) {
@@ -282,8 +290,8 @@ static bool add_shipped_checks(struct hook_list *checks, struct buf *why)
     return is_listed;
 }
 
-/* The script lets a check find raftctl and the raftd of this command. A shipped check that does not
- * apply to this host prints nothing. */
+/* Runs the standing checks until one fails. A wrapper script lets each check find raftctl and the
+ * raftd of this command. A shipped check that does not apply to this host prints nothing. */
 bool host_passes_checks(struct drain *d, const char *argument, struct buf *why)
 {
     static const char script[] =
@@ -306,13 +314,15 @@ bool host_passes_checks(struct drain *d, const char *argument, struct buf *why)
     return has_passed;
 }
 
-/* ---- Questions to the system ---- */
+/* ---- Queries to the system ---- */
 
 #define ASK_LOGIND                                                                                 \
     "busctl --auto-start=no get-property org.freedesktop.login1 /org/freedesktop/login1 "          \
     "org.freedesktop.login1.Manager "
 
-/* `output` may be NULL. systemd also signals the processes that appear while it stops a unit. */
+/* Runs a program, and appends its output to `output`, which may be NULL. The program ignores the
+ * termination signals, because systemd also signals the processes that appear while it stops a
+ * unit. */
 int host_ask(const char *const *argv, uint64_t limit_ms, struct buf *output)
 {
     struct runner_task task = task_of(argv, limit_ms);
@@ -335,7 +345,8 @@ static bool ask(const char *script, struct buf *output)
     return run_question(script, output) == 0;
 }
 
-/* Asks for an obstacle to a reboot. Silence is one, too, and is appended to `why`. */
+/* Runs a script that tests for an obstacle to a reboot, and returns true if it exits with 0. A
+ * timeout is an obstacle too, and is described in `why`. */
 static bool ask_before_reboot(const char *program, const char *script, struct buf *output,
                               struct buf *why)
 {
@@ -348,8 +359,9 @@ static bool ask_before_reboot(const char *program, const char *script, struct bu
     return code == 0;
 }
 
-/* A package manager that has started this process does not count, because it would wait for this
- * process for ever. lslocks runs twice, because it can miss a lock while other locks change. */
+/* Returns true and sets `why` if a package manager holds its lock. A package manager that has
+ * started this process does not count, because it would wait for this process for ever. lslocks
+ * runs twice, because it can miss a lock while other locks change. */
 static bool installs_packages(struct buf *why)
 {
     static const char script[] =
@@ -382,7 +394,9 @@ bool host_is_busy(struct buf *why)
     return why->size;
 }
 
-/* A socket counts only if it is enabled. One that was merely started is gone after the boot. */
+/* Appends a message to `why` if raftd.service runs, but would not be started after a reboot. The
+ * socket unit counts only if it is enabled, because a socket that was merely started is gone after
+ * the boot. */
 void host_put_if_raftd_stays_down(struct buf *why)
 {
     static const char script[] =
@@ -409,7 +423,8 @@ uint64_t host_soft_reboots(uint64_t unknown)
     return count;
 }
 
-/* While an inhibitor delays a shutdown, only logind knows of it. */
+/* Returns true if a shutdown is scheduled or under way. This also asks logind, because only logind
+ * knows of a shutdown that an inhibitor delays. */
 bool host_shuts_down(void)
 {
     return ask("test -e /run/systemd/shutdown/scheduled || " ASK_LOGIND

@@ -1,5 +1,5 @@
-/* host.h - the programs that `maintain` runs on this host. Each call waits for their end. Threads:
- * one. */
+/* host.h - runs the programs and checks of `maintain` on this host. Each call waits until its
+ * program has ended. Threads: one. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_HOST_H
 #define RAFTD_RAFTCTL_MAINTAIN_HOST_H
 
@@ -7,27 +7,31 @@
 
 #include "raftctl/maintain/drain.h"
 
-/* The exit status, as a shell gives it. SIGHUP, SIGINT and SIGTERM go to the program, and are
- * raised here after its end. It outlives a raftctl that is killed, because a package manager must
- * not be stopped half way. */
+/* Runs a program, and returns its exit status as a shell reports it. SIGHUP, SIGINT and SIGTERM go
+ * to the program, and are raised here after its end. The program survives if raftctl is killed,
+ * because a package manager must not be stopped half way. */
 int host_run(char *const *argv);
-/* False: the script of --check has failed or outlasted drain_patience(), and `why` is set to the
- * reason. A signal that interruption.h catches ends it. */
+/* Runs the script of --check. Returns false and sets `why` if it fails or exceeds drain_patience().
+ * A signal that interruption.h catches ends the script. */
 bool host_passes(struct drain *d, const char *script, struct buf *why);
-/* The same for all standing checks of this host, which get the one argument. */
+/* Runs all standing checks (maintain.d) of this host with `argument`. Returns false and sets `why`
+ * if a check fails or times out. */
 bool host_passes_checks(struct drain *d, const char *argument, struct buf *why);
-const char *host_checks_directory(void); /* for the checks that the operator adds */
+/* Returns the directory for the checks that the operator adds. */
+const char *host_checks_directory(void);
 
 /* Runs a program, and appends its output. Returns 0, -RD_ETIMEOUT, or -RD_EINVALID if it fails. */
 int host_ask(const char *const *argv, uint64_t limit_ms, struct buf *output);
 
-/* These two write an obstacle to a reboot into the empty `why`: work that it would interrupt, or a
- * unit of raftd that nothing would start. If the system does not answer, that is an obstacle, too. */
+/* Returns true, and describes the work in the empty `why`, if a reboot would interrupt other work.
+ * The next function describes a raftd unit that would not start after a reboot. For both, a system
+ * that does not answer is an obstacle too. */
 bool host_is_busy(struct buf *why);
 void host_put_if_raftd_stays_down(struct buf *why);
-bool host_shuts_down(void); /* or is about to */
-/* Since the boot of the kernel. 0 if systemd does not count them, as before its version 256.
- * `unknown` if it does not answer. */
+/* Returns true if the host is shutting down, or a shutdown is scheduled. */
+bool host_shuts_down(void);
+/* Returns the number of soft reboots since the kernel booted. Returns 0 if systemd does not count
+ * them, as before version 256, and `unknown` if it does not answer. */
 uint64_t host_soft_reboots(uint64_t unknown);
 
 #endif

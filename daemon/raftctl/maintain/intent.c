@@ -27,7 +27,8 @@ static int ask(struct intent *i, struct drain *d, struct admin_request req, stru
     return 0;
 }
 
-/* The value has the store of the member, because its id may be used again. */
+/* Reads the key that records a replacement in progress. The value includes the store id of the old
+ * member, because its member id may be reused. */
 int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v, uint32_t newcomer,
                 struct ctl_error *e)
 {

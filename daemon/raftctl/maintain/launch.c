@@ -49,7 +49,8 @@ static void assign(json_t *object, const char *text)
 
 /* ---- Running processes ---- */
 
-/* Returns the words of /proc/PID/NAME, which are none if the file cannot be read. */
+/* Returns the NUL-separated strings of /proc/PID/NAME as a JSON array, which is empty if the file
+ * cannot be read. */
 static json_t *words_of_process(pid_t pid, const char *name)
 {
     struct buf text = BUF_INIT;
@@ -123,7 +124,8 @@ static void launch_done(struct launch *launch)
     json_decref(launch->environment);
 }
 
-/* Takes over the launch. It is dropped if this process cannot become its user. */
+/* Adds the launch to the list, which takes ownership. The launch is freed instead if it has no
+ * command line, or if this process cannot become its user. */
 static void add(struct launches *l, struct launch *launch)
 {
     if (json_array_size(launch->words) && (geteuid() == 0 || geteuid() == launch->user)) {
@@ -208,7 +210,8 @@ static const char *unquote(const char *at, const char *ends, struct buf *out)
     return at;
 }
 
-/* `separators` is a blank for Environment=, and a newline for a file. */
+/* Stores all NAME=VALUE assignments of `text` in `environment`. `separators` is a blank for
+ * Environment=, and a newline for a file. */
 static void assign_all(json_t *environment, const char *text, const char *separators)
 {
     struct buf word = BUF_INIT;
@@ -260,7 +263,8 @@ static void assign_file(struct launch *launch, const json_t *file, uint64_t limi
     buf_done(&text);
 }
 
-/* As in systemd, the files override Environment=, which overrides the manager's variables. */
+/* Builds the environment with which systemd would start the unit. As in systemd, the environment
+ * files override Environment=, which overrides the manager's variables. */
 static void find_environment(const json_t *unit, struct launch *launch, uint64_t limit_ms)
 {
     struct buf text = BUF_INIT;
@@ -283,7 +287,8 @@ static const char *property(const json_t *unit, const char *name)
     return answer_text(unit, name) ? answer_text(unit, name) : "";
 }
 
-/* Sets `out` to the text between two marks, or to "" if one of them is missing. */
+/* Sets `out` to the text between `before` and `after`, or to "" if either is missing, and returns
+ * it. */
 static const char *between(const char *text, const char *before, const char *after, struct buf *out)
 {
     const char *begin = strstr(text, before);
@@ -296,9 +301,10 @@ static const char *between(const char *text, const char *before, const char *aft
     return buf_str(out);
 }
 
-/* systemctl prints a command line without its quotes and with its variables. The running process has
- * the exact words, unless the unit has been edited since. Without them, only a line that has no
- * variable and no command of its own can be split safely. */
+/* Returns the arguments of a unit's command line as a JSON array, or NULL if they cannot be
+ * determined. systemctl prints the line without quotes and with unexpanded variables. The running
+ * process has the exact arguments, unless the unit has been edited since. In that case, only a line
+ * without a variable and without a nested command can be split safely. */
 static json_t *words_of_unit(const char *line, pid_t pid)
 {
     json_t *running = words_of_process(pid, "cmdline");
@@ -330,7 +336,8 @@ static bool find_group(const char *word, gid_t *out)
     return is_found;
 }
 
-/* Returns false if the unit's user or one of its groups is unknown. */
+/* Sets the user and the groups of the launch from the unit's properties. Returns false if the user
+ * or one of the groups is unknown. */
 static bool find_account(const json_t *unit, struct launch *launch)
 {
     const char *user = property(unit, "User"), *group = property(unit, "Group"),
@@ -356,8 +363,9 @@ static bool find_account(const json_t *unit, struct launch *launch)
     return is_known;
 }
 
-/* A check with other files or fewer capabilities than the unit has could refuse by mistake. No
- * check binds a port, so the capability for port 53 makes no difference. */
+/* Returns true if raftctl can run the unit's program as systemd would. A check with another root
+ * directory or fewer capabilities than the unit could refuse by mistake. No check binds a port, so
+ * the capability for port 53 makes no difference. */
 static bool can_imitate(const json_t *unit)
 {
     const char *capabilities = property(unit, "AmbientCapabilities");
@@ -389,7 +397,8 @@ static void add_unit(struct launches *l, const json_t *unit, uint64_t limit_ms)
     buf_done(&part);
 }
 
-/* A unit has one line for each of its environment files. */
+/* Stores one line of `systemctl show` in the unit's object. EnvironmentFiles= appears once for each
+ * file, so those lines are collected in an array. */
 static void read_property(json_t *unit, const char *line)
 {
     struct buf path = BUF_INIT;

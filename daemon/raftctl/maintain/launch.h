@@ -9,8 +9,8 @@
 
 #include "base/buf.h"
 
-struct launch {          /* It owns all that it points to. Its texts need not be UTF-8 */
-    char *unit;          /* NULL: systemd does not manage the process */
+struct launch { /* how a program is started; owns all it points to. Its strings need not be UTF-8 */
+    char *unit; /* NULL: systemd does not manage the process */
     char *program;       /* a path, or a name in the PATH of `environment` */
     char *directory;     /* the working directory */
     json_t *words;       /* an array, from argv[0] on */
@@ -23,7 +23,7 @@ struct launch {          /* It owns all that it points to. Its texts need not be
     bool needs_reload; /* the unit's files have changed since systemd has read them */
 };
 
-struct launches { /* all zeros: there is none */
+struct launches { /* all zeros: an empty list */
     struct launch *all;
     uint32_t count, capacity;
 };
@@ -35,7 +35,8 @@ bool launches_add_units(struct launches *l, uint64_t limit_ms);
 void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group);
 void launches_done(struct launches *l);
 
-bool launch_runs(const struct launch *launch, const char *name); /* compares the program's name */
+/* Returns true if the file name of the launched program is `name`. */
+bool launch_runs(const struct launch *launch, const char *name);
 /* Returns true if the next start gives the variable another value than the running process has. If
  * the environment of that process cannot be read, it returns false. */
 bool launch_changes(const struct launch *launch, const char *variable);

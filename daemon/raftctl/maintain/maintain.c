@@ -1,4 +1,4 @@
-/* `maintain`: carries out the acts that raftctl/maintain/rules/maintenance.c decides on. */
+/* maintain.c - `maintain`: carries out the actions that rules/maintenance.c decides on. */
 #include "raftctl/maintain/commands.h"
 
 #include <ctype.h>
@@ -31,19 +31,17 @@ struct run {
     struct maintenance_facts facts;
     struct look look;
     json_t *record;
-    bool has_stored;  /* the record */
+    bool has_stored;
     bool has_drained; /* in this attempt */
-    bool is_back;     /* so it has tried to return the permit */
-    bool has_warned;  /* of clients that have not returned */
+    bool is_back;     /* the work is done, and returning the permit was tried */
+    bool has_warned;
     mono_ms late_at, began_at, remind_at;
     mono_ms checked_at; /* for `is_check_old` */
     uint32_t back_off_ms;
-    struct buf reason, told; /* of the last wait; the same without its numbers */
-    int status;              /* of the last program */
-    struct ctl_error *e;     /* code 0: nothing has failed for good */
+    struct buf reason, told; /* of this wait; of the last printed one, without times */
+    int status;              /* exit status of the last program */
+    struct ctl_error *e;     /* code 0: no permanent error so far */
 };
-
-/* ---- Waiting ---- */
 
 static void pause_for(const struct run *r, uint64_t ms)
 {
@@ -53,7 +51,7 @@ static void pause_for(const struct run *r, uint64_t ms)
     (void)poll(NULL, 0, (int)(is_limited ? min_u64(ms, r->late_at - now) : ms));
 }
 
-/* A reason is no news if only its times differ, as in 900ms and 1.2s. Names such as web2 count. */
+/* Prints the reason for waiting, unless only its times have changed and no reminder is due. */
 static void tell_reason(struct run *r)
 {
     struct buf gist = BUF_INIT;
@@ -78,7 +76,7 @@ static bool is_for_good(int code)
            code == -RD_EREMOVED || code == -RD_EUNCONFIGURED;
 }
 
-/* The result of an act that has sent a request. */
+/* Returns true if a request has succeeded. Keeps a permanent error, or else may pause. */
 static bool has_worked(struct run *r, int code, const struct ctl_error *e)
 {
     if (is_for_good(code) && !r->e->code) {
@@ -89,7 +87,7 @@ static bool has_worked(struct run *r, int code, const struct ctl_error *e)
     return code == 0;
 }
 
-/* ---- Acts. They return whether they have succeeded ---- */
+/* ---- Actions. Each returns true if it has succeeded ---- */
 
 static bool store(struct run *r, struct ctl_error *e)
 {
@@ -120,7 +118,8 @@ static void forget(struct run *r)
     }
 }
 
-/* After a retreat, the contestants may not be back yet. So the lines of each attempt count. */
+/* Stores the record and takes the permit. The record keeps the lock queues of earlier attempts,
+ * because their candidates may not be back yet after a retreat. */
 static bool take(struct run *r)
 {
     struct ctl_error e;
@@ -145,7 +144,7 @@ static bool take(struct run *r)
     return has_worked(r, code, &e);
 }
 
-/* After earlier work, the clients that it has ended are still missing. */
+/* Counts the clients into the record, unless earlier work may have ended some of them. */
 static int count_clients(struct run *r, struct ctl_error *e)
 {
     if (!r->m.is_untouched && json_object_get(r->record, "clients")) {
@@ -169,7 +168,7 @@ static bool confirm(struct run *r)
            has_worked(r, permit_write(r->ctl, &r->look.view, &r->look.trial, &e), &e);
 }
 
-/* A member with a bad disk needs a maintenance, too. The flag is in force without its file. */
+/* Sends `drain` or `undrain`. A full disk only warns, as the flag works without its file. */
 static bool set_flag(struct run *r, struct admin_request req)
 {
     struct ctl_error e;
@@ -203,13 +202,13 @@ static bool reclaim(struct run *r)
     return true;
 }
 
-/* --wait-timeout ends the wait for a program, but must not shorten its stop. */
+/* Returns the time in ms that programs get to stop, which --wait-timeout must not shorten. */
 static uint32_t grace_of(const struct run *r)
 {
     return command_grace(r->inv) + command_timeout(r->ctl, r->inv) - drain_patience(&r->look.drain);
 }
 
-/* If it fails, raftd tries again when it stops. */
+/* Asks raftd to hand over the leadership. If that fails, raftd tries again when it stops. */
 static bool hand_over(struct run *r)
 {
     const struct admin_request req = {.command = "step-down", .grace_ms = grace_of(r)};
@@ -228,7 +227,7 @@ static bool hand_over(struct run *r)
     return is_done;
 }
 
-/* The next look shows whether it has worked. raftd may just be trying another voter. */
+/* Takes the leadership back. Returns true, because only the next poll shows the result. */
 static bool take_lead(struct run *r)
 {
     const struct admin_request req = {
@@ -256,7 +255,7 @@ static bool give_back(struct run *r)
     return has_worked(r, permit_delete(r->ctl, &r->look.view, &e), &e);
 }
 
-/* Only after a drain, so that a lock is not disturbed again and again. */
+/* Deletes the record, and pauses after a drain, so that locks are not disturbed repeatedly. */
 static bool back_off(struct run *r)
 {
     forget(r);
@@ -312,7 +311,7 @@ static bool run_program(struct run *r, char *const *argv)
     return r->status == 0;
 }
 
-/* A command that ends with 0 after a signal may not have done its work. */
+/* Runs the user's command. Status 0 after a signal fails, as the work may be incomplete. */
 static bool run_command(struct run *r)
 {
     if (run_program(r, r->inv->rest) && interruption_signal() && !r->facts.shuts_down) {
@@ -339,7 +338,7 @@ static bool check(struct run *r)
     return false;
 }
 
-/* ---- Ends. They return the exit status, or a negative code ---- */
+/* ---- Final actions. Each returns the exit status, or a negative code ---- */
 
 static int fail(struct run *r, int status)
 {
@@ -483,7 +482,7 @@ static int finish(struct run *r)
 /* ---- The loop ---- */
 
 static const struct act {
-    look_reason_fn *reason; /* of a wait without an obstacle */
+    look_reason_fn *reason; /* describes a wait without an obstacle */
     uint32_t pause_ms;
     bool (*change)(struct run *r);
     int (*end)(struct run *r);
@@ -521,7 +520,7 @@ static const struct act {
     [MAINTENANCE_FINISH] = {.end = finish},
 };
 
-/* False: the wait for them goes on. */
+/* Checks whether the clients are back after the work. Returns false if the wait has to continue. */
 static bool look_for_clients(struct run *r)
 {
     struct clients *clients = &r->look.clients;
@@ -549,7 +548,7 @@ static bool is_check_old(const struct run *r)
     return mono_now_ms() >= r->checked_at + CHECK_OLD_MS;
 }
 
-/* The standing checks may take long, and no later look precedes the return of the permit. */
+/* Runs the slow checks before the permit is returned, and then refreshes the other facts. */
 static void look_before_return(struct run *r)
 {
     if (!look_for_clients(r)) {
@@ -570,13 +569,13 @@ static void look_before_work(struct run *r)
 {
     look_at_host(&r->look, &r->m, &r->facts);
     r->checked_at = mono_now_ms();
-    if (!obstacle_is_in(r->facts.obstacles, OBSTACLE_REFUSED_START)) { /* nothing is passed then */
+    if (!obstacle_is_in(r->facts.obstacles, OBSTACLE_REFUSED_START)) {
         look_warn_of_passed(&r->look, maintenance_obstacles(&r->m, &r->facts));
     }
 }
 
-/* When --wait-timeout ends this phase; 0: never. A limit of 0 makes one whole attempt. A short one
- * must not end each attempt during its proofs. */
+/* Returns when --wait-timeout ends this phase, or 0 for never. A timeout of 0 allows one whole
+ * attempt, and extra time keeps a short timeout from ending each attempt during its proofs. */
 static mono_ms end_of_phase(const struct run *r)
 {
     bool waits = r->m.phase == MAINTENANCE_WAITING;
@@ -602,7 +601,7 @@ static void look_at_command(struct run *r)
     r->facts.must_end = r->e->code || interruption_signal();
 }
 
-/* After --wait-timeout, the last facts are the reason. */
+/* Updates the facts. After --wait-timeout the old ones stay, as they explain the failure. */
 static void collect_facts(struct run *r)
 {
     r->ctl->ends_at = end_of_phase(r);
@@ -621,7 +620,7 @@ static void collect_facts(struct run *r)
     }
 }
 
-/* A retreat keeps the reason for which it has begun. */
+/* Describes the first obstacle in `r->reason`. A retreat keeps the reason that caused it. */
 static void note_obstacle(struct run *r)
 {
     if (r->m.phase != MAINTENANCE_RETREATING) {
@@ -644,7 +643,7 @@ static void note_obstacle(struct run *r)
     }
 }
 
-/* A wait of one look is not worth a line. */
+/* Runs the maintenance, and returns its exit status. Waits of one poll are not reported. */
 static int carry_out(struct run *r)
 {
     for (;;) {
@@ -670,8 +669,6 @@ static int carry_out(struct run *r)
         pause_for(r, act->pause_ms);
     }
 }
-
-/* ---- The command line ---- */
 
 static int load(struct run *r)
 {
@@ -708,7 +705,7 @@ static int begin(struct run *r)
     return carry_out(r);
 }
 
-/* A soft reboot keeps the boot id. In doubt, there was none. A stored record may lack the count. */
+/* Returns true if a reboot since the record is certain. A soft reboot keeps the boot id. */
 static bool has_booted_since(const json_t *record)
 {
     return !record_is_of_this_boot(record) ||
@@ -727,8 +724,8 @@ static bool has_ended(struct run *r)
     return maintenance_has_ended(&r->facts);
 }
 
-/* A replaced member leaves such a record. A running command writes its record before the permit, so
- * only a look under the lock is sure. The first look avoids holding that lock while raftd starts. */
+/* Deletes a leftover record, such as a replaced member's. Commands write the record before the
+ * permit, so only a check under the file lock is sure. The first avoids it while raftd starts. */
 static void drop_ended_record(struct run *r)
 {
     const int lock = r->record && has_ended(r) ? record_lock(&r->look.error) : -1;
@@ -741,7 +738,8 @@ static void drop_ended_record(struct run *r)
     fd_close(lock);
 }
 
-/* Each start of raftd runs --clean-up, also one by the command of a maintenance that has the lock. */
+/* Locks the record and runs the maintenance. --clean-up first checks without the lock, because a
+ * maintenance that holds it may itself restart raftd, which runs --clean-up. */
 static int lock_and_begin(struct run *r)
 {
     const bool is_boot = r->inv->set[OPT_CLEAN_UP];

@@ -1,4 +1,5 @@
-/* The sentences that describe what `maintain` has found: obstacles, warnings and reasons to wait. */
+/* maintain_words.c - the messages that describe what `maintain` has found: obstacles, warnings and
+ * reasons to wait. */
 #include "raftctl/maintain/maintain_look.h"
 
 #include "client/answer.h"
@@ -280,7 +281,8 @@ static void put_start_limit(const struct look *l, struct buf *out)
     }
 }
 
-/* Returns the record of the application that the command waits for. NULL: raftd reports none. */
+/* Returns the service record of the application that the command waits for, or NULL if raftd
+ * reports none. */
 static const json_t *awaited_record(const struct look *l)
 {
     ANSWER_FOREACH (row, json_object_get(l->view.cluster.status, "applications")) {

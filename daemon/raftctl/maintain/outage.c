@@ -24,7 +24,8 @@ static void add_name(struct buf *names, const char *name)
     terminal_safe(names, name);
 }
 
-/* Adds the leader's services that would stop if `successor` led; 0: the best other voter. */
+/* Appends the names of the leader's services that would stop if `successor` led. 0 stands for the
+ * best other voter. */
 static void add_applications(struct buf *names, const struct duty_facts *f, uint32_t successor)
 {
     const uint64_t stranded = duties_stranded(f, successor);
@@ -89,7 +90,7 @@ void outage_put(const struct look *l, struct buf *out)
 static int find_stranded(struct drain *d, uint32_t target, struct cluster_view *v,
                          struct buf *names, struct ctl_error *e)
 {
-    /* Unlike `status`, the overview contains no claim for which the hand-over would have to wait. */
+    /* Unlike `status`, the overview contains no claim for which the handover would have to wait. */
     json_t *overview = drain_ask(d, (struct admin_request){.command = "overview"}, e);
 
     names->size = 0;
@@ -107,8 +108,8 @@ static int find_stranded(struct drain *d, uint32_t target, struct cluster_view *
     return 0;
 }
 
-/* An instance that has just been started, or is being restarted, gets a moment to connect, and a
- * new leader gets a moment to report. */
+/* Fails if a transfer of the leadership to `target` would leave a service with nowhere to run. It
+ * first waits briefly, so that a starting instance can connect and a new leader can report. */
 static int check_target(struct ctl *ctl, const struct invocation *inv, uint32_t target,
                         struct ctl_error *e)
 {

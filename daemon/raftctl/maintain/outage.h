@@ -7,10 +7,11 @@
 
 /* Returns true if no leader has reported its applications to the node, as just after an election. */
 bool outage_is_unknown(const struct cluster_view *v);
-/* These two use the last look, and are about the member of its drain. */
+/* These two return true if an application, or the service of a lock, would have nowhere to run
+ * without the member of `l->drain`. They use the last poll. */
 bool outage_of_applications(const struct look *l);
 bool outage_of_locks(const struct look *l);
-/* Appends the names of those services, and what would happen to them. */
+/* Appends a message that names the services which would have nowhere to run without the member. */
 void outage_put(const struct look *l, struct buf *out);
 
 #endif

@@ -37,7 +37,8 @@ static int read_key(struct ctl *ctl, struct admin_request how, struct permit_vie
     return code;
 }
 
-/* With an older membership, the permit of a new member would look void. */
+/* Reads the permit and then the status. In the other order, the membership could be too old, and
+ * the permit of a new member would seem void. */
 int permit_read(struct ctl *ctl, struct admin_request how, struct permit_view *v,
                 struct ctl_error *e)
 {
@@ -101,7 +102,8 @@ void permit_put_holder(const struct permit_view *v, struct buf *out)
 
 /* ---- --release ---- */
 
-/* A number is an id if a member has it, and else a name. */
+/* Resolves the argument of --release to a member id. A number is an id if a member has that id, and
+ * otherwise a name. */
 static int find_member(struct ctl *ctl, const struct invocation *inv, const struct cluster_view *v,
                        uint32_t *id, struct ctl_error *e)
 {
@@ -171,7 +173,8 @@ int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 
 /* ---- undrain ---- */
 
-/* This member's own copy comes first, so that a plain undrain does not wait for a quorum. */
+/* Gives back the permit if this member has it. A local read comes first, so that a plain undrain
+ * does not wait for a quorum. */
 void permit_end_own(struct ctl *ctl, json_t *answer)
 {
     struct permit_view v = {0};

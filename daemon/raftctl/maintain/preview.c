@@ -1,4 +1,5 @@
-/* --dry-run of the planned steps: what a step would move, and the obstacles that it would meet. */
+/* preview.c - --dry-run of the planned steps: what a step would move, and the obstacles that it
+ * would meet. */
 #include "raftctl/maintain/commands.h"
 
 #include <string.h>
@@ -93,7 +94,8 @@ static int print(const struct look *l, uint32_t set, json_t *warnings, struct ct
     return ctl_print_line(&text, e) ? e->code : !goes;
 }
 
-/* It takes no lock, because that would make a real command fail. */
+/* Fails if the maintenance record is unreadable, or if its command still runs. This takes no file
+ * lock, because that would make a real command fail. */
 static int check_record(struct ctl_error *e)
 {
     json_t *record;
@@ -103,7 +105,8 @@ static int check_record(struct ctl_error *e)
     return code ? code : record_check_idle(e);
 }
 
-/* On a member that is drained already, raftd would take the question about a holder for an order. */
+/* Collects the obstacles for a dry run of `maintain` or `drain`. If the member is already drained,
+ * it does not ask whether the holders could move, because raftd would then really move them. */
 static int look_here(struct look *l, uint32_t *set, struct ctl_error *e)
 {
     const struct maintenance m = {.has_command = l->drain.inv->rest[0] != NULL,

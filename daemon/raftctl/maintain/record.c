@@ -56,7 +56,8 @@ static int check_owner(int fd, const char *name, struct ctl_error *e)
                     name, geteuid() ? "Run this command as root" : "Delete it");
 }
 
-/* The lock is on a file that others cannot open, so that they cannot prevent a maintenance. */
+/* Creates and locks the record's directory, and returns the lock's descriptor. The lock is on a
+ * file that other users cannot open, so that they cannot prevent a maintenance. */
 int record_lock(struct ctl_error *e)
 {
     const bool is_new = mkdir(directory(), 0755) == 0;
@@ -109,7 +110,7 @@ int record_read(json_t **out, struct ctl_error *e)
     return code;
 }
 
-/* NULL: it cannot be read. */
+/* Returns the kernel's boot id in a static buffer, or NULL if it cannot be read. */
 static const char *boot_id(void)
 {
     static char text[sizeof "01234567-0123-0123-0123-0123456789ab"];
@@ -165,7 +166,8 @@ bool record_has_rescue(void)
 
 /* ---- The process that does the work ---- */
 
-/* In ticks since the boot. It tells a process from a later one with its id. 0: it has ended. */
+/* Returns the start time of a process in ticks since the boot, or 0 if it has ended. This
+ * distinguishes the process from a later one with the same id. */
 static uint64_t start_of(pid_t pid)
 {
     enum { STATE_FIELD = 3, START_FIELD = 22 };

@@ -1,6 +1,7 @@
-/* record.h - what this host has to know about its maintenance after a kill or a boot.
+/* record.h - the files that let this host continue its maintenance after a kill or a reboot.
  *
- * Root runs the check in it, so only the user of raftctl may be able to write it.
+ * The record contains the --check script, which root runs, so only the user of raftctl may be able
+ * to write it.
  *
  * Threads: one. Errors: 0, or a negative code and the error. */
 #ifndef RAFTD_RAFTCTL_MAINTAIN_RECORD_H
@@ -11,24 +12,29 @@
 
 #include "client/error.h"
 
-/* Makes its directory, and locks it against a second command. Returns a descriptor. */
+/* Creates the record's directory, and locks it against a second command. Returns the descriptor
+ * that holds the lock, or a negative code. */
 int record_lock(struct ctl_error *e);
 
 bool record_exists(void);
-int record_read(json_t **out, struct ctl_error *e); /* NULL: there is none */
-/* These two are durable. The first adds the id of this boot. */
+/* Reads the maintenance record. `*out` is NULL if there is none. */
+int record_read(json_t **out, struct ctl_error *e);
+/* These two write or delete the maintenance record durably. record_write() adds the id of this
+ * boot. */
 int record_write(json_t *record, struct ctl_error *e);
 int record_remove(struct ctl_error *e);
 
 bool record_is_of_this_boot(const json_t *record);
 
-/* Has the last attempt found that a service works only here? That is only a hint for the next one. */
+/* Stores whether the last attempt had to take a service back, because it worked only on this host.
+ * That is only a hint for the next attempt. */
 void record_note_rescue(bool is_so);
 bool record_has_rescue(void);
 
-/* Notes the process that does the work, in a file that each user of `undrain` can read. */
+/* Records the process that does the maintenance work, in a file that each user of `undrain` can
+ * read. */
 int record_note_process(pid_t pid, const char *program, struct ctl_error *e);
-/* Fails while that process runs, also if its raftctl was killed. */
+/* Fails while the recorded process of a maintenance runs, also if its raftctl was killed. */
 int record_check_idle(struct ctl_error *e);
 
 #endif

@@ -17,8 +17,9 @@
 
 static const struct launch *imitated; /* for imitate(), which gets no argument */
 
-/* Runs in the new process. The program and its variables may belong to the unit's user, so they must
- * not get root's privileges. */
+/* Switches the new child process to the directory, the user and the environment of the unit. The
+ * program and its variables may belong to the unit's user, so they must not get root's
+ * privileges. */
 static void imitate(void)
 {
     const char *name;
@@ -37,7 +38,8 @@ static void imitate(void)
     }
 }
 
-/* Runs the command line, with the options in `added` after the word at `place`. */
+/* Runs the launch's command line, with the options in `added` inserted after the argument at index
+ * `place`. */
 static struct runner run(const struct drain *d, const struct launch *launch, size_t place,
                          const char *const added[2], struct buf *output)
 {
@@ -92,7 +94,8 @@ static enum start_verdict ask_raftd(const struct drain *d, const struct launch *
     return verdict_of_run(&r, message);
 }
 
-/* Returns the place of the command's name if that is `lock` or `exec`, and otherwise 0. */
+/* Returns the index of raftctl's subcommand among the arguments if it is `lock` or `exec`, and
+ * otherwise 0. */
 static size_t place_of_command(const struct launch *launch, bool *is_exec)
 {
     for (size_t i = 1; i < json_array_size(launch->words); i++) {
@@ -109,7 +112,8 @@ static size_t place_of_command(const struct launch *launch, bool *is_exec)
     return 0;
 }
 
-/* The `exec` of 0.9.0 has no --dry-run, but it refuses no program either. */
+/* Returns true if the installed raftctl is 0.9.0, whose `exec` has no --dry-run. That version
+ * refuses no program either. */
 static bool lacks_dry_exec(const struct drain *d, const struct launch *launch)
 {
     struct buf output = BUF_INIT;
@@ -143,7 +147,7 @@ static enum start_verdict ask_raftctl(const struct drain *d, const struct launch
     return verdict_of_run(&r, message);
 }
 
-/* ---- All of them ---- */
+/* ---- All programs ---- */
 
 static enum start_verdict ask(const struct drain *d, const struct launch *launch, bool is_raftd,
                               struct buf *why)
@@ -171,8 +175,10 @@ static enum start_verdict ask(const struct drain *d, const struct launch *launch
     return verdict;
 }
 
-/* Only the running raftd can check these settings against its data, its ports and the other members.
- * It reads raftd.conf again for that, but it does not see a new value of a variable. */
+/* Returns START_UNKNOWN and sets `why` if a critical RAFTD_ variable has changed in the unit's
+ * environment. Only the running raftd can check these settings against its data, its ports and the
+ * other members. It reads raftd.conf again for that, but it does not see a new value of a
+ * variable. */
 static enum start_verdict compare_variables(const struct launch *launch, struct buf *why)
 {
     static const char *const variables[] = {
@@ -192,7 +198,8 @@ static enum start_verdict compare_variables(const struct launch *launch, struct 
     return START_ACCEPTED;
 }
 
-/* All zeros if there is no connection. The process id is 0 for a raftd in another namespace. */
+/* Returns the credentials of the connected raftd, or all zeros if there is no connection. The
+ * process id is 0 for a raftd in another namespace. */
 static struct ucred running_raftd(const struct ctl *ctl)
 {
     struct ucred peer = {0};
@@ -204,7 +211,8 @@ static struct ucred running_raftd(const struct ctl *ctl)
     return peer;
 }
 
-/* Without systemd, nothing says how raftctl would be started, so only a replaced raftd is asked. */
+/* Asks each installed program whether it would start again. Without systemd, it is unknown how
+ * raftctl would be started, so only a raftd whose file has been replaced is asked. */
 enum start_verdict start_check(struct drain *d, bool raftd_has_mistake, struct buf *why)
 {
     const struct ucred raftd = running_raftd(d->ctl);

@@ -8,8 +8,9 @@
 
 enum start_verdict { START_ACCEPTED, START_UNKNOWN, START_REFUSED };
 
-/* Sets `why` unless the verdict is START_ACCEPTED. `raftd_has_mistake` says that the running raftd
- * refuses its configuration. The same program is then not asked again. */
+/* Asks the installed programs whether they would start, and sets `why` unless the result is
+ * START_ACCEPTED. If `raftd_has_mistake` is set, the running raftd already refuses its
+ * configuration, so the same program is not asked again. */
 enum start_verdict start_check(struct drain *d, bool raftd_has_mistake, struct buf *why);
 
 #endif

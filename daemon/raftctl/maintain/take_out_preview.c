@@ -1,4 +1,4 @@
-/* --dry-run of the commands that take a voter out. */
+/* take_out_preview.c - --dry-run of the commands that take a voter out. */
 #include <inttypes.h>
 
 #include "base/units.h"
@@ -16,7 +16,8 @@ static const struct member_view *member_at(const struct cluster_view *v, const c
     return NULL;
 }
 
-/* A new node that gets a vote counts as a healthy voter. */
+/* Returns the set of quorum obstacles that the removal would meet. A new node that would get a vote
+ * counts as a healthy voter. */
 static uint32_t obstacles_of_quorum(const struct take_out *t)
 {
     struct cluster_view v = *t->cluster;
@@ -30,7 +31,8 @@ static uint32_t obstacles_of_quorum(const struct take_out *t)
     return quorum_obstacles(&v, t->machine.member);
 }
 
-/* Checks what the members alone say about the new node, which a dry run does not ask. */
+/* Checks the replacement node against the membership alone, because a dry run does not contact
+ * it. */
 static int check_newcomer(struct take_out *t)
 {
     struct removal *m = &t->machine;
@@ -62,7 +64,8 @@ static int check_newcomer(struct take_out *t)
     return 0;
 }
 
-/* Changes the view to the voters that the removal would find. */
+/* Turns the replacement node into a voter in the view, if it would be one by the time of the
+ * removal. */
 static void assume_promotion(struct take_out *t)
 {
     struct cluster_view *v = t->cluster;
@@ -76,7 +79,8 @@ static void assume_promotion(struct take_out *t)
     }
 }
 
-/* 0, or the code of `error`. */
+/* Checks that the member exists and can be removed or replaced. Returns 0, or the code of
+ * `t->error`. */
 static int check_members(struct take_out *t)
 {
     const uint32_t member = t->machine.member;
@@ -96,7 +100,9 @@ static int check_members(struct take_out *t)
     return 0;
 }
 
-/* The services of a new node show only when it is a member, so until then a refusal is not certain. */
+/* Returns the bit of OBSTACLE_OUTAGE if the removal would stop a service, and otherwise 0. The
+ * services of a new node are known only when it is a member, so until then this only adds a
+ * warning. */
 static uint32_t obstacle_of_outage(struct take_out *t)
 {
     const struct member_view *newcomer = cluster_view_find(t->cluster, t->machine.newcomer);
@@ -136,7 +142,8 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
     return 0;
 }
 
-/* A bad command line is reported before a cluster that cannot read. */
+/* Makes a dry run of a removal. The command line is checked first, so that a mistake in it is
+ * reported even if the cluster cannot serve reads. */
 int take_out_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e)
 {
     struct take_out t = {.look = l};

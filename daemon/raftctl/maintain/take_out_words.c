@@ -1,4 +1,4 @@
-/* What a removal tells the user: its progress, its warnings and its refusals. */
+/* take_out_words.c - the messages of a removal: its progress, its warnings and its refusals. */
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -43,7 +43,8 @@ static struct human_label leaver(const struct take_out *t)
     return cluster_view_label(t->cluster, t->machine.member);
 }
 
-/* Takes the text. */
+/* Adds a warning to the answer, and prints it unless this is a dry run. Takes ownership of
+ * `text`. */
 static void warn(struct take_out *t, json_t *text)
 {
     if (!t->drain->inv->set[OPT_DRY_RUN]) {
@@ -90,7 +91,8 @@ void take_out_tell_leftovers(struct take_out *t)
     }
 }
 
-/* raftd does not know on which host a client with a plain lease runs, such as Patroni. */
+/* Warns if an application has only one client with a lease, which may run on the departing member.
+ * raftd does not know on which host such a client runs, for example Patroni. */
 static void warn_of_lone_client(struct take_out *t)
 {
     struct clients clients = {0};
@@ -123,7 +125,7 @@ void take_out_warn_of_last_copies(struct take_out *t)
     }
 }
 
-/* Frees the text, which may be empty. */
+/* Issues the text as a warning unless it is empty, and frees it. */
 static void warn_if_any(struct take_out *t, struct buf *text)
 {
     if (text->size) {
@@ -136,7 +138,8 @@ void take_out_warn_of_applications(struct take_out *t)
 {
     struct buf text = BUF_INIT;
 
-    if (t->machine.stops_services || !outage_of_applications(t->look)) { /* else it refuses */
+    /* otherwise the removal is refused */
+    if (t->machine.stops_services || !outage_of_applications(t->look)) {
         look_put_obstacle(t->look, look_at_heirs(t->look, t->machine.member), &text);
     }
     warn_if_any(t, &text);
@@ -154,7 +157,8 @@ void take_out_warn_of_unsteady(struct take_out *t)
     warn_if_any(t, &text);
 }
 
-/* A dry run does not ask the newcomer, so it may know neither its id nor its site. */
+/* Warns if the change makes the distribution of voters over the sites unsafe. A dry run does not
+ * contact the replacement node, so its id and its site may be unknown. */
 void take_out_warn_of_sites(struct take_out *t)
 {
     const uint32_t unknown = t->req.replaces ? UINT32_MAX : 0;
@@ -167,7 +171,8 @@ void take_out_warn_of_sites(struct take_out *t)
         return;
     }
     for (struct member_view *m = v.members; m < v.members + v.count; m++) {
-        m->is_voter |= m->id == t->req.replaces; /* it may have passed on its vote already */
+        /* the old member may have passed on its vote already */
+        m->is_voter |= m->id == t->req.replaces;
     }
     site_warning_put(&v, change, &text);
     warn_if_any(t, &text);
@@ -291,7 +296,7 @@ static void tell_plan(struct take_out *t)
 {
     take_out_tell_locks(t);
     take_out_warn_of_last_copies(t);
-    if (t->machine.newcomer) { /* which votes now */
+    if (t->machine.newcomer) { /* the newcomer votes now */
         take_out_warn_of_applications(t);
     }
     if (t->machine.last == REMOVAL_MOVE && t->facts.takes_part) {
@@ -356,7 +361,7 @@ void take_out_warn_of_interruption(struct take_out *t)
                          t->req.replaces ? ". Repeat this command to finish the replacement" : ""));
 }
 
-/* ---- The other ends ---- */
+/* ---- Other refusals and failures ---- */
 
 static void refuse_newcomer(struct take_out *t)
 {

@@ -65,7 +65,7 @@ static int check_proof(struct ctl_error *e)
                                        text, DEPARTURE_PROOF_MS / 1000);
 }
 
-/* `name` may be NULL. */
+/* Fails if the program `name` cannot be run. Does nothing if `name` is NULL. */
 static int check_program(const char *name, struct ctl_error *e)
 {
     const int error = name ? spawn_look(name) : 0;

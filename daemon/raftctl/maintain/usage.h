@@ -4,7 +4,8 @@
 
 #include "client/command.h"
 
-/* Also looks for the programs that it would run. 0, or a negative code and the error. */
+/* Checks the options and the environment of `maintain`, and that the programs it would run exist.
+ * Returns 0, or a negative code and the error. */
 int usage_check(const struct invocation *inv, struct ctl_error *e);
 
 #endif
