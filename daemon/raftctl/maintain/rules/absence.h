@@ -11,14 +11,14 @@
 #include <stdint.h>
 
 enum {
-    ABSENCE_LIMIT_MS = 120000, /* a key that is away for longer may have been that of a job */
+    ABSENCE_LIMIT_MS = 120000, /* a key that is missing for longer may have belonged to a job */
     ABSENCE_PROOF_MS = 60000,  /* a new lease has to last for its TTL, but at most this long */
 };
 
-struct presence { /* the keys of one directory. All zeros: none */
+struct presence { /* the leased keys of one directory; all zeros if there are none */
     uint32_t count;
-    uint32_t sum;    /* of hashes of their leases */
-    uint64_t ttl_ms; /* the longest */
+    uint32_t sum;    /* sum of the hashes of their lease ids */
+    uint64_t ttl_ms; /* the longest TTL of their leases */
 };
 
 struct absence { /* set `before`, and zero the others */
@@ -29,8 +29,10 @@ struct absence { /* set `before`, and zero the others */
 enum absence_verdict { ABSENCE_BACK, ABSENCE_OVERDUE, ABSENCE_PROVING, ABSENCE_AWAY };
 
 void presence_add(struct presence *p, uint64_t lease, uint64_t ttl_ms);
-/* Does a lease count after the work? It may only outlive a client that the work has killed. */
+/* Returns true if a lease shows a live client after the maintenance work, because it has been
+ * renewed since the wait began. Any other lease may belong to a client that the work has killed. */
 bool presence_is_shown(uint64_t ttl_ms, uint64_t remaining_ms, uint64_t now);
+/* Records the keys that are now in a directory, and returns whether its clients are back. */
 enum absence_verdict absence_judge(struct absence *a, struct presence found, uint64_t now);
 
 #endif

@@ -2,10 +2,10 @@
 
 #include "base/check.h"
 
-/* ---- On the member that goes ---- */
+/* ---- On the departing member ---- */
 
-/* A holder that has left by itself meanwhile counts as stopping. The next look finds its
- * successor. */
+/* Maps raftd's reply to a move request to the lock's state. A holder that has already left by
+ * itself counts as stopping, and the next poll finds its successor. */
 static enum departure_state by_reply(const struct departure_facts *f, enum departure_reply reply)
 {
     if (reply == DEPARTURE_UNHEARD && f->is_drained && f->step != PLANNED_DRAIN) {
@@ -39,8 +39,9 @@ static enum departure_state move(struct departure *d, const struct departure_fac
     return by_reply(f, f->reply);
 }
 
-/* A maintenance hands over the leadership last. A lock that follows the leader is not moved before
- * that, and the candidate on the new leader then asks for it by itself. */
+/* Returns true if the lock follows the leader and therefore needs no move request. A maintenance
+ * hands over the leadership last, and the candidate on the new leader then asks for the lock by
+ * itself. */
 static bool is_left_to_leader(const struct departure_facts *f)
 {
     return f->step == PLANNED_MAINTAIN && f->follows_leader && f->is_drained && !f->is_paused &&
@@ -57,8 +58,9 @@ static enum departure_state of_holder(struct departure *d, const struct departur
     return state < DEPARTURE_STATES && f->is_stuck ? DEPARTURE_STUCK : state;
 }
 
-/* A removal does not wait until a contestant leaves. It passes the contestant, and only once,
- * so that a contestant that is still listed cannot hold up the removal. */
+/* Has raftd skip the waiting candidate of a member that is being removed, and returns the request
+ * or the resulting state. A removal does not wait until the candidate leaves, and skips it only
+ * once, so that a candidate that is still listed cannot hold up the removal. */
 static enum departure_state pass_waiting(struct departure *d, const struct departure_facts *f)
 {
     if (d->was_passed || (!f->can_ask && !f->is_drained)) {
@@ -86,7 +88,8 @@ static enum departure_state of_waiting(struct departure *d, const struct departu
 
 /* ---- On the other members ---- */
 
-/* Standbys that fail slowly take turns, so the lock is never free. It comes to one of them again. */
+/* Records the lock's new holder, and whether its member has had the lock before. Standbys that fail
+ * slowly take turns, so the lock is never free, and only a repeated holder reveals the failure. */
 static void take_successor(struct departure *d, const struct departure_facts *f)
 {
     d->fence = f->fence;
@@ -128,7 +131,8 @@ static enum departure_state of_successor(struct departure *d, const struct depar
     return f->is_starting ? DEPARTURE_STARTING : DEPARTURE_PROVING;
 }
 
-/* A lock that `pause --stop` keeps free is not lost. */
+/* Returns the state of a lock that has left the departing member, or a request for the last
+ * holder's ending. A lock that `pause --stop` keeps free does not count as lost. */
 static enum departure_state of_moved(struct departure *d, const struct departure_facts *f)
 {
     if (needs_proof(d, f) && !f->is_service && (!f->fence || f->fence != d->fence)) {
@@ -143,8 +147,10 @@ static enum departure_state of_moved(struct departure *d, const struct departure
     return d->had_standby && !d->is_job && !f->is_paused ? DEPARTURE_LOST : DEPARTURE_LEFT;
 }
 
-/* An earlier attempt may have moved the lock to hosts on which it fails in turns. A failing
- * holder has ended those turns, so a wait would show nothing new. */
+/* Returns true if the lock's holder on another member is too new to be trusted, so that this member
+ * may still be needed. An earlier attempt may have moved the lock to hosts on which it fails in
+ * turns. A holder that is flagged as failing has ended those turns, so a wait would show nothing
+ * new. */
 static bool is_in_doubt(const struct departure *d, const struct departure_facts *f)
 {
     const bool stands_by = !d->was_held && !f->holds && !(f->is_drained && f->waits);
@@ -179,7 +185,8 @@ bool departure_accepts_stop(const struct departure *d, enum departure_state stat
            (state == DEPARTURE_ALONE || (state == DEPARTURE_HELD && d->lacks_standby));
 }
 
-/* A service that has moved is stranded, too, if no standby could keep it running. */
+/* Returns true if the lock's service has nowhere to run without the departing member. That includes
+ * a service that has moved, if no standby could keep it running. */
 bool departure_strands(const struct departure *d, enum departure_state state,
                        const struct departure_facts *f)
 {

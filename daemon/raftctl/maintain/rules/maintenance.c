@@ -14,13 +14,15 @@ static bool has_to_undrain(const struct maintenance *m, const struct maintenance
     return f->is_drained && !m->was_drained;
 }
 
-/* An earlier command may have left the host half done. */
+/* Returns true if the member has to stay in maintenance, because an earlier command may have left
+ * its work on the host half done. */
 static bool has_to_stay(const struct maintenance *m)
 {
     return m->is_resumed && !m->is_untouched;
 }
 
-/* The command has stopped raftd, so the reboot takes nothing more from the cluster. */
+/* Returns true if the maintenance command has run and has stopped raftd, so that the reboot takes
+ * nothing more from the cluster. */
 static bool is_gone(const struct maintenance *m, const struct maintenance_facts *f)
 {
     return m->phase == MAINTENANCE_EMPTYING && m->has_run && f->is_down;
@@ -34,7 +36,9 @@ static bool rechecks(struct maintenance *m, const struct maintenance_facts *f)
     return is_due;
 }
 
-/* An unsteady voter may stay so for days, and must not hold up all maintenance. */
+/* Returns the quorum risks as a set of obstacles, with OBSTACLE_UNSTEADY reduced to a warning once
+ * its wait has expired. A voter may stay unsteady for days, and must not hold up all
+ * maintenance. */
 static uint32_t risks_in(const struct maintenance_facts *f)
 {
     const bool is_over = f->has_awaited_steady && obstacle_is_in(f->risks, OBSTACLE_UNSTEADY);
@@ -43,7 +47,9 @@ static uint32_t risks_in(const struct maintenance_facts *f)
            obstacle_if(is_over, OBSTACLE_STILL_UNSTEADY);
 }
 
-/* Neither a doubt nor a job that may still end in time is a reason to undo a drain. */
+/* Returns the set of all current obstacles. Once the drain has begun, an unconfirmed quorum, an
+ * unproven holder and a job that may still end in time do not count, because they are no reason to
+ * undo it. */
 uint32_t maintenance_obstacles(const struct maintenance *m, const struct maintenance_facts *f)
 {
     const bool has_begun = m->phase == MAINTENANCE_EMPTYING;
@@ -65,7 +71,8 @@ uint32_t maintenance_obstacles(const struct maintenance *m, const struct mainten
             ~obstacle_if(has_begun, OBSTACLE_UNPROVEN));
 }
 
-/* The act for the first obstacle. MAINTENANCE_LOOK: there is none. */
+/* Returns the action that answers the first obstacle, or MAINTENANCE_LOOK if there is no
+ * obstacle. */
 static enum maintenance_act face_obstacles(const struct maintenance *m,
                                            const struct maintenance_facts *f)
 {
@@ -144,7 +151,8 @@ static enum maintenance_act await_turn(struct maintenance *m, const struct maint
     return gives_up ? MAINTENANCE_GIVE_UP : obstacle;
 }
 
-/* The broken members need the permit for their repair. */
+/* Returns the next action after the attempt to take lost services back. The permit is returned if
+ * possible before the command fails, because the broken members need it for their repair. */
 static enum maintenance_act end_rescue(struct maintenance *m, const struct maintenance_facts *f)
 {
     const bool has_tried = m->last == MAINTENANCE_RETURN;
@@ -159,7 +167,9 @@ static enum maintenance_act end_rescue(struct maintenance *m, const struct maint
     return f->is_current ? MAINTENANCE_RETURN : MAINTENANCE_AWAIT_RAFTD;
 }
 
-/* After the undrain, this member is last in the queue, behind the standbys that have failed. */
+/* Returns the next action to take back the services that no standby has kept: undrain, then reclaim
+ * their locks. The locks have to be requested, because after the undrain this member is last in the
+ * queue, behind the standbys that have failed. */
 static enum maintenance_act rescue(struct maintenance *m, const struct maintenance_facts *f)
 {
     rd_assert(m->phase == MAINTENANCE_EMPTYING || (m->phase == MAINTENANCE_RESCUING && m->stays));
@@ -185,8 +195,9 @@ static enum maintenance_act begin_work(struct maintenance *m)
                                          : MAINTENANCE_LEAVE_OPEN;
 }
 
-/* Tries an application on this member after it has not lasted on another leader (M12). If it ends
- * here too, it does not need this member, and the maintenance continues. */
+/* Returns the next action while an application is tried on this member after it has failed on
+ * another leader (M12). If it ends here too, it does not need this member, and the maintenance
+ * continues. */
 static enum maintenance_act try_exec(struct maintenance *m, const struct maintenance_facts *f)
 {
     rd_assert(!m->force);
@@ -198,7 +209,8 @@ static enum maintenance_act try_exec(struct maintenance *m, const struct mainten
     return MAINTENANCE_LOOK;
 }
 
-/* MAINTENANCE_LOOK: no application needs this member. */
+/* Returns the action that waits for the applications on the new leader or takes the leadership
+ * back, or MAINTENANCE_LOOK if no application needs this member. */
 static enum maintenance_act prove_exec(struct maintenance *m, const struct maintenance_facts *f)
 {
     if (m->force || f->leads) {
@@ -210,7 +222,8 @@ static enum maintenance_act prove_exec(struct maintenance *m, const struct maint
                                      : MAINTENANCE_LOOK;
 }
 
-/* The locks have moved. The verdict on the quorum has to be newer than each wait. */
+/* Returns the next action after all locks have moved: confirm the quorum, hand over the leadership,
+ * and begin the work. The quorum is confirmed again after each wait. */
 static enum maintenance_act let_go(struct maintenance *m, const struct maintenance_facts *f)
 {
     const enum maintenance_act for_exec = prove_exec(m, f);
@@ -231,7 +244,7 @@ static enum maintenance_act let_go(struct maintenance *m, const struct maintenan
         m->is_confirmed = false;
         return MAINTENANCE_HAND_OVER;
     }
-    if (f->leads && f->has_heir && !m->force) { /* so no other copy has been tried */
+    if (f->leads && f->has_heir && !m->force) { /* so no other instance has been tried */
         return retreat(m, f);
     }
     if (rechecks(m, f)) {
@@ -274,7 +287,8 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
     return m->tries_exec ? try_exec(m, f) : let_go(m, f);
 }
 
-/* A shutdown may kill the systemctl that has asked for it. */
+/* Returns the next action after the maintenance command or `systemctl reboot` has ended. A killed
+ * systemctl may still have succeeded, because the shutdown that it requested can kill it. */
 static enum maintenance_act after_work(struct maintenance *m, const struct maintenance_facts *f)
 {
     const bool has_rebooted = m->last == MAINTENANCE_REBOOT;
@@ -286,7 +300,8 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
         return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_LOOK);
     }
     if (!f->succeeded && !(has_rebooted && f->shuts_down)) {
-        /* The signal of a shutdown is like a power cut. */
+        /* A command that a shutdown has interrupted is treated like a power cut: the next boot ends
+         * the maintenance. */
         m->stays |= !(f->must_end && (f->shuts_down || has_rebooted));
         return MAINTENANCE_FAIL_COMMAND;
     }
@@ -307,7 +322,9 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
     return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_LOOK);
 }
 
-/* A drained contestant does not say whether it is ready, so the lines come after the undrain. */
+/* Returns the next action that brings the member back after the work: check, undrain, wait, and
+ * return the permit. The wait for the lock queues follows the undrain, because a drained candidate
+ * does not report whether it is ready. */
 static enum maintenance_act come_back(struct maintenance *m, const struct maintenance_facts *f)
 {
     rd_assert(m->last != MAINTENANCE_CHECK || m->has_check);
@@ -348,12 +365,13 @@ enum maintenance_act maintenance_next(struct maintenance *m, const struct mainte
         [MAINTENANCE_RETREATING] = retreat, [MAINTENANCE_RESCUING] = rescue,
         [MAINTENANCE_WORKING] = after_work, [MAINTENANCE_RETURNING] = come_back};
 
-    rd_assert(m->last < MAINTENANCE_REFUSE); /* it has not ended */
+    rd_assert(m->last < MAINTENANCE_REFUSE); /* the maintenance has not ended */
     m->last = phases[m->phase](m, f);
     return m->last;
 }
 
-/* The second look comes before the confirmation, so that the verdict on the quorum is the newest. */
+/* Returns true if the next action depends on the slow checks. They run again before the quorum is
+ * confirmed, so that the result about the quorum is the newest fact. */
 bool maintenance_needs_close_look(struct maintenance m, const struct maintenance_facts *f)
 {
     if (is_gone(&m, f)) {

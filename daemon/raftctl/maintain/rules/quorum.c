@@ -60,7 +60,8 @@ enum maintenance_quorum quorum_without_self(const struct cluster_view *v, uint64
     return v->is_settled && has_stored ? MAINTENANCE_SPARE : MAINTENANCE_IN_DOUBT;
 }
 
-/* Do the voters of that case write while all unsteady ones are present, or while all are absent? */
+/* Returns true if the voters of case `c` could write, assuming that the unsteady voters are all
+ * present or all absent. */
 static bool writes_with_unsteady(struct cluster_view v, struct quorum_case c, bool are_present)
 {
     for (struct member_view *m = v.members; m < v.members + v.count; m++) {
@@ -69,7 +70,8 @@ static bool writes_with_unsteady(struct cluster_view v, struct quorum_case c, bo
     return quorum_in(&v, c).writes;
 }
 
-/* Would they write with the unsteady ones, but not without them? */
+/* Returns true if the voters of case `c` could write with the unsteady voters, but not without
+ * them. */
 static bool depends_on_unsteady(const struct cluster_view *v, struct quorum_case c)
 {
     return writes_with_unsteady(*v, c, true) && !writes_with_unsteady(*v, c, false);
