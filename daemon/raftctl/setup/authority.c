@@ -52,7 +52,7 @@ struct extension {
     const char *value;
 };
 
-/* Strict clients of HTTPS need all of these. */
+/* Strict HTTPS clients need all of these extensions. */
 static const struct extension authority_extensions[] = {
     {NID_basic_constraints, "critical,CA:true"},
     {NID_key_usage, "critical,keyCertSign,cRLSign"},
@@ -82,8 +82,9 @@ static bool add_to_subject(X509 *cert, int nid, const char *text)
     return is_done;
 }
 
-/* The validity begins a day ago, because the clock of another host may be behind. The days count
- * from a time that can be the present, so they are not over when a wrong clock is set. */
+/* Sets the serial number, version, public key and validity of a new certificate. The validity
+ * begins a day ago, because the clock of another host may be behind. The days count from
+ * `earliest_now` at the earliest, so that they are not over when a wrong clock is corrected. */
 static bool begin(X509 *cert, EVP_PKEY *key, uint32_t days)
 {
     time_t now = now_s() > earliest_now ? now_s() : earliest_now;
@@ -111,9 +112,10 @@ static bool sign(X509 *cert, const struct extension *extensions, X509 *issuer, E
     return is_done && X509_sign(cert, key, NULL) > 0; /* with the usual digest for that key */
 }
 
-/* ---- A new authority ---- */
+/* ---- A new CA ---- */
 
-/* Its name has a random part, so that it differs from that of the cluster's next authority. */
+/* Sets the subject of a new CA's certificate. The name has a random part, so that it differs from
+ * that of the cluster's next CA. */
 static bool name_authority(X509 *cert, const char *cluster)
 {
     uint32_t number = 0;
@@ -127,7 +129,8 @@ static bool name_authority(X509 *cert, const char *cluster)
            add_to_subject(cert, NID_commonName, name);
 }
 
-/* A clock that is ahead must not give an authority that is not valid yet. */
+/* Makes a CA's certificate valid from `earliest_now`, so that a clock that is ahead does not
+ * produce a CA that is not valid yet. */
 static bool backdate(X509 *cert)
 {
     return now_s() < earliest_now + DAY_S || ASN1_TIME_set(X509_getm_notBefore(cert), earliest_now);
@@ -159,15 +162,16 @@ int authority_make(const char *cluster, struct buf *cert, struct buf *key, struc
     return is_made ? 0 : fail_in_openssl("an authority", e);
 }
 
-/* ---- An existing authority ---- */
+/* ---- An existing CA ---- */
 
 static bool ends_before(const X509 *a, const X509 *b)
 {
     return ASN1_TIME_compare(X509_get0_notAfter(a), X509_get0_notAfter(b)) < 0;
 }
 
-/* The issuer of `cert`; if that is NULL, the authority that has the key. An authority may have
- * several certificates: the one that is valid longest counts. NULL: there is none. */
+/* Returns the known issuer of `cert`, or if `cert` is NULL, the CA certificate that matches the
+ * key. Among several matches, it returns the one that is valid longest. Returns NULL if there is
+ * none. */
 static X509 *find(const struct authority *a, X509 *cert)
 {
     X509 *best = NULL;
@@ -295,7 +299,8 @@ int authority_open(const struct authority_files *files, struct authority **out, 
     code = code ? code : read_file(files->ca, &ca, e);
     if (code == 0 && files->cert) {
         buf_put_u8(&key, '\n');
-        (void)secret_read_file(files->cert, &key); /* it may be the file that has to be renewed */
+        /* errors are ignored: this may be the file that has to be renewed */
+        (void)secret_read_file(files->cert, &key);
     }
     code = code ? code : authority_from(&ca, files->ca, &key, files->key, out, e);
     secret_done(&ca);
@@ -345,7 +350,8 @@ const struct buf *authority_trusted(const struct authority *a)
 
 /* ---- The names of a node ---- */
 
-/* The last label has a letter, so that a mistyped IP address is no host name. */
+/* Returns true if the text is a host name, optionally with a leading "*.". The last label must not
+ * be only digits, so that a mistyped IP address is not accepted. */
 static bool is_host_name(const char *text)
 {
     static const char allowed[] =
@@ -377,7 +383,8 @@ static void add_name(GENERAL_NAMES *names, int type, const char *text)
     rd_assert(sk_GENERAL_NAME_push(names, name) > 0);
 }
 
-/* False: it is neither an IP address nor a host name. */
+/* Adds an IP address or a host name to a certificate's names. Returns false if the text is
+ * neither. */
 static bool add_host(GENERAL_NAMES *names, const char *text, size_t size)
 {
     char host[UNITS_HOST_SIZE];
@@ -478,7 +485,7 @@ int authority_issue(const struct authority *a, const struct authority_request *r
 
     code = code ? code : make_node(a, request, names, cert, key, e);
     GENERAL_NAMES_free(names);
-    /* An operator's own authority may not be in `ca`, have a weak key, or restrict the names. */
+    /* An operator's own CA may not be in `ca`, have a weak key, or restrict the names. */
     if (code == 0 && !pem_is_usable(&node, e)) {
         return ctl_fail(e, e->code,
                         "members would refuse a certificate of this authority: %s. See \"Your "

@@ -1,4 +1,5 @@
-/* authority.h - makes a certificate authority, and signs the certificates of nodes with one.
+/* authority.h - creates a certificate authority (CA), and signs the certificates of nodes with a
+ * CA.
  *
  * Certificates and keys are PEM text in a buf. Nothing is written to a file here.
  *
@@ -15,45 +16,49 @@ enum { AUTHORITY_DAYS = 20 * 365 + 5, AUTHORITY_NODE_DAYS = 10 * 365 + 2 };
 
 struct authority;
 
-/* Appends the certificate and the key of a new authority. */
+/* Creates a new CA for the cluster, and appends its certificate and its key. */
 int authority_make(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e);
 
 /* Warns if the clock of this host cannot be right. */
 void authority_warn_of_clock(const char *command);
 
-/* If the last certificate in `ca` is a root with this key: its tls_authority_id(). Else 0. */
+/* Returns the tls_authority_id() of the last certificate in `ca` if that is a root CA with this
+ * key, and otherwise 0. */
 uint64_t authority_added_last(const struct buf *ca, const struct buf *key);
-/* Could `invite` sign with these files? */
+/* Returns true if the file `key` has the key of a valid CA from the files `ca` or `cert`, so that
+ * `invite` could sign with it. */
 bool authority_has_key(const char *ca, const char *cert, const char *key);
 
 struct authority_files {
     const char *ca;
     const char *key;  /* may be a pipe */
-    const char *cert; /* of this node, with intermediate authorities after it; or NULL */
+    const char *cert; /* this node's certificate, followed by intermediate CAs; or NULL */
 };
 
-/* Reads the key, and finds its certificate in one of these files. */
+/* Opens a CA for signing: reads its key, and finds the key's certificate in one of these files. */
 int authority_open(const struct authority_files *files, struct authority **out,
                    struct ctl_error *e);
-/* The same from memory. The paths only appear in messages. */
+/* Opens a CA for signing from PEM text in memory. The paths only appear in messages. */
 int authority_from(const struct buf *ca, const char *ca_path, const struct buf *key,
                    const char *key_path, struct authority **out, struct ctl_error *e);
-void authority_free(struct authority *a); /* NULL is allowed */
+void authority_free(struct authority *a); /* Frees the CA, which may be NULL. */
 
-/* All certificates of `ca`, without any other text of that file. Borrowed. */
+/* Returns all certificates of the `ca` file, without any other text of that file. The CA owns the
+ * result. */
 const struct buf *authority_trusted(const struct authority *a);
 
 struct authority_request {
     const char *cluster;
     uint32_t id;
-    const char *name;    /* of the node; left out if it is NULL or no host name */
+    const char *name;    /* of the node; left out if it is NULL or not a valid host name */
     const char *address; /* HOST:PORT */
     const char *hosts;   /* of --host: names and IP addresses, with commas between them; or NULL */
     bool is_by_hand;     /* the node was set up without init or join: no TLS_PREPARED */
-    uint32_t days;       /* 0: AUTHORITY_NODE_DAYS. A certificate never outlives its authority */
+    uint32_t days;       /* 0: AUTHORITY_NODE_DAYS. A certificate never outlives its CA */
 };
 
-/* Appends a certificate and its new key. -RD_EUSAGE: `hosts` is not valid. */
+/* Issues a node certificate, and appends it and its new key. Returns -RD_EUSAGE if `hosts` is not
+ * valid. */
 int authority_issue(const struct authority *a, const struct authority_request *request,
                     struct buf *cert, struct buf *key, struct ctl_error *e);
 

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "base/typed.h"
 
-/* Offsets in the text. The end of a line is before its line break. */
+/* Where a key is in the text, as offsets. The end of a line is before its line break. */
 struct found {
     unsigned line;           /* of the key; 0: there is none */
     size_t value, value_end; /* in that line: after the =, and its end */
@@ -15,7 +15,7 @@ struct found {
     size_t section_end;      /* of the section's last setting, or its heading; 0: there is none */
 };
 
-/* New lines end as the file's first line does. */
+/* Returns the line break that the file's first line uses, so that new lines match it. */
 static const char *line_break(const struct buf *text)
 {
     const uint8_t *first = text->size ? memchr(text->data, '\n', text->size) : NULL;
@@ -23,7 +23,8 @@ static const char *line_break(const struct buf *text)
     return first && first > text->data && first[-1] == '\r' ? "\r\n" : "\n";
 }
 
-/* If the text is the name and then one of `ends`, returns what follows. Otherwise NULL. */
+/* If the text begins with `name` and then one of the characters in `ends`, returns what follows.
+ * Otherwise it returns NULL. */
 static const char *after_name(const char *text, const char *name, const char *ends)
 {
     for (text = typed_skip_blanks(text); *name; name++, text++) {
@@ -90,8 +91,8 @@ static void splice(struct buf *text, size_t from, size_t to, const struct buf *w
     *text = out;
 }
 
-/* Appends the comment of a line, with the blanks before it. It begins at the first blank before a
- * # or ; at which the text can be cut without a change of the value. */
+/* Appends the trailing comment of a value, with the blanks before it. The comment begins at the
+ * first blank before a # or ; at which the text can be cut without changing the value. */
 static void put_comment(const char *typed, struct buf *out)
 {
     for (size_t i = 0; typed[i]; i++) {

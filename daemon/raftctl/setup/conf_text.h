@@ -7,13 +7,14 @@
 
 #include "base/buf.h"
 
-/* Appends what follows the = in the last line of this key, with quotes and comment. Returns the
- * number of that line; 0: there is none. */
+/* Finds the last line that sets this key, and appends what follows its =, including quotes and
+ * comment. Returns the number of that line, or 0 if there is none. */
 unsigned conf_text_get(const struct buf *text, const char *section, const char *key,
                        struct buf *typed);
 
-/* Replaces the value in that line. Without such a line, adds one: after the key's example in a
- * comment, or else after the last setting of the section, or else in a new section. */
+/* Sets a key's value in the text, in the last line that sets the key. Without such a line, it adds
+ * one: after the key's example in a comment, or else after the last setting of the section, or else
+ * in a new section. */
 void conf_text_set(struct buf *text, const char *section, const char *key, const char *value);
 
 #endif

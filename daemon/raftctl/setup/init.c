@@ -29,7 +29,7 @@ struct init {
     char address[UNITS_ADDRESS_SIZE];
     struct site_node node;
     const char *ca_key_path;
-    bool keeps_authority; /* that of an interrupted command */
+    bool keeps_authority; /* the CA of an interrupted command is reused */
     struct buf ca, ca_key, cert, key;
 };
 
@@ -53,7 +53,8 @@ static int check_arguments(const struct invocation *inv, struct ctl_error *e)
     return changes_take_address(address, address, e);
 }
 
-/* Without a port in --advertise, that of the configuration counts. */
+/* Returns the port from the configuration, or the default port. It is used if --advertise has no
+ * port. */
 static uint16_t configured_port(const struct site *s)
 {
     struct host_port set;
@@ -84,7 +85,8 @@ static void choose_node(struct init *i)
 
 /* ---- What the host has ---- */
 
-/* Is the data that of the node that this command makes, apart from its address? */
+/* Returns true if the host's data and certificate are those of the node that this command would
+ * create, ignoring the address. */
 static bool is_same_founder(const struct init *i)
 {
     const struct site *s = i->site;
@@ -101,7 +103,8 @@ static bool is_same_node(const struct init *i)
                               i->address);
 }
 
-/* After a lost disk, a second cluster with the same certificates must not come into being. */
+/* Fails if the host already has a key or a certificate, or an interrupted `join`. This prevents a
+ * second cluster with the same certificates after a lost disk. */
 static int check_identity(const struct site *s, struct ctl_error *e)
 {
     struct buf start = BUF_INIT;
@@ -130,7 +133,8 @@ static int check_identity(const struct site *s, struct ctl_error *e)
 
 /* ---- Certificates ---- */
 
-/* ca.crt is written before its key, so the key of an interrupted command has its certificate. */
+/* Creates a new CA, or reopens that of an interrupted `init`. ca.crt is written before its key, so
+ * a key that was left behind always has its certificate. */
 static int open_authority(struct init *i, struct authority **out, struct ctl_error *e)
 {
     const struct site *s = i->site;
@@ -174,8 +178,8 @@ static int issue(struct init *i, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-/* The store is last. Before it exists, a raftd that starts stays in no cluster, so it cannot lead
- * without TLS. */
+/* Writes the certificates, the configuration and the store of the new node. The store comes last:
+ * without it, a raftd that starts is in no cluster, so it cannot lead without TLS. */
 static int write_all(struct init *i, struct ctl_error *e)
 {
     const struct place_content ca_key = {
@@ -199,7 +203,8 @@ static int write_all(struct init *i, struct ctl_error *e)
     "correct advertise in [node] of %s, and restart raftd. raftctl invite %" PRIu32                \
     " --renew then gives a certificate with that address"
 
-/* The command is repeated with another address: the node can keep its data and its identity. */
+/* Fails if `init` is repeated with another address, and explains how the node can move while it
+ * keeps its data and its identity. */
 static int check_address(const struct init *i, struct ctl_error *e)
 {
     const struct site *s = i->site;
@@ -214,7 +219,8 @@ static int check_address(const struct init *i, struct ctl_error *e)
                     s->id, i->node.cluster, old.value, i->address, s->config, s->id);
 }
 
-/* The command is repeated with another --host. Only a renewal changes a member's certificate. */
+/* Fails if `init` is repeated with a --host that the certificate lacks, because only a renewal
+ * changes a member's certificate. */
 static int check_hosts(struct init *i, struct ctl_error *e)
 {
     const struct site *s = i->site;
@@ -240,7 +246,8 @@ static int check_hosts(struct init *i, struct ctl_error *e)
     return code;
 }
 
-/* A raftd that is not set up listens only on loopback, so it has heard no caller. */
+/* Listens on the node's port, and fails if the members of an existing cluster connect to it. A
+ * raftd that is not set up listens only on loopback, so it cannot have noticed them itself. */
 static int check_callers(struct ctl *ctl, const struct init *i, bool has_stopped_raftd,
                          struct ctl_error *e)
 {
@@ -250,7 +257,8 @@ static int check_callers(struct ctl *ctl, const struct init *i, bool has_stopped
     return code && has_stopped_raftd ? ctl_fail(e, code, "%s" SITE_STOPPED, e->message) : code;
 }
 
-/* Warns of a name that `invite` would not take. It is no error, because it may be the host's. */
+/* Warns if the node has a name that `invite` would reject. That is no error, because it may be the
+ * host name. */
 static void warn_of_name(const struct init *i)
 {
     const char *name = i->site->plan.config.node_name;
@@ -296,7 +304,7 @@ static int init_site(struct ctl *ctl, struct init *i, struct ctl_error *e)
     choose_node(i);
     const bool is_done = site_is_member(s) && is_same_node(i);
     const int code = is_done ? check_hosts(i, e) : prepare(ctl, i, e);
-    /* The operator may keep the authority's key on another host. */
+    /* The operator may keep the CA's key on another host. */
     const char *ca_key = access(i->ca_key_path, F_OK) ? NULL : i->ca_key_path;
     return code ? code
                 : next_step_print(ctl, s, &(struct next_step){&i->node, !is_done, ca_key}, e);

@@ -1,5 +1,5 @@
-/* All members are dialled at once, by the code that raftd uses. The hello has the store id of an
- * invitation, so each member refuses it. The code of the refusal is the answer. */
+/* inquiry.c - dials all members at once, with the code that raftd uses. The hello has the store id
+ * of an invitation, so each member refuses it, and the code of the refusal is the answer. */
 #include "raftctl/setup/inquiry.h"
 
 #include <inttypes.h>
@@ -18,15 +18,17 @@
 enum {
     TICK_MS = 50,
     REDIAL_MS = 500,
-    /* After "open", the others get this long. The first member may not know the latest change. */
+    /* After the first answer "open", the other members get this long, because the first one may not
+     * know the latest change. */
     OTHERS_MS = 500,
-    /* Members that have all failed are dialled again for this long: they may restart, or lag. */
+    /* If all members have failed, they are dialled again for this long, because they may be
+     * restarting or lagging. */
     RETRY_MS = 2000,
     PROGRESS_MS = 1000,
 };
 
 struct asked {
-    int code;                    /* of its refusal; 0: none has come */
+    int code;                    /* of the member's refusal; 0: none has come */
     char why[2 * PEER_WHY_SIZE]; /* how the last attempt ended; "": the first one is under way */
 };
 
@@ -54,7 +56,8 @@ static void on_greeting(void *arg, struct peer_hello *out)
     *out = ((const struct inquiry *)arg)->hello;
 }
 
-/* Only a node that is in no cluster accepts the hello. */
+/* Rejects the hello of a peer that has accepted ours, which only a node that is in no cluster
+ * does. */
 static int on_check(void *arg, const struct peer_hello *hello, struct peer_refusal *refusal)
 {
     (void)arg;
@@ -89,7 +92,7 @@ static void on_gone(void *arg, raft_id peer)
     (void)peer;
 }
 
-/* ---- The verdict ---- */
+/* ---- The result ---- */
 
 static uint32_t count_of(const struct inquiry *q, int code)
 {
@@ -211,7 +214,7 @@ static void ask(const struct ctl *ctl, struct inquiry *q, struct tls_context *tl
                                       .user_timeout_ms = (uint32_t)ctl->timeout_ms,
                                       .queue_bytes_max = 1 << 20,
                                       .tls = tls};
-    /* The other functions are called only after an accepted hello. */
+    /* The other callbacks are called only after an accepted hello. */
     const struct net_ops ops = {.arg = q,
                                 .greeting = on_greeting,
                                 .check = on_check,

@@ -77,7 +77,7 @@ void invitation_done(struct invitation *in)
     secret_done(&in->key);
 }
 
-/* ---- What a line may contain ---- */
+/* ---- Validation ---- */
 
 static bool is_address(const char *text)
 {
@@ -86,7 +86,8 @@ static bool is_address(const char *text)
     return units_parse_host_port(text, &address) == 0 && !units_is_wildcard(&address);
 }
 
-/* NULL: all fields are valid. */
+/* Returns a description of the invitation's first invalid field, or NULL if all fields are
+ * valid. */
 static const char *wrong_field(const struct invitation *in)
 {
     if (!invitation_is_plain(in->cluster)) {
@@ -237,7 +238,7 @@ int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_
     return code;
 }
 
-/* ---- Finding the line in a text ---- */
+/* ---- Finding the invitation in a text ---- */
 
 enum finding { WHOLE, EMPTY, FOREIGN, CUT, ALTERED, SEVERAL };
 
@@ -245,7 +246,7 @@ struct scan {
     const char *at, *end;
     uint32_t version;
     struct buf digits; /* secret */
-    size_t wanted;     /* digits; 0: not known yet */
+    size_t wanted;     /* the expected number of digits; 0: not known yet */
 };
 
 static struct scan scan_over(const char *text, size_t size)
@@ -259,8 +260,8 @@ static bool is_digit(char c)
     return isalnum((unsigned char)c) || c == '-' || c == '_';
 }
 
-/* What terminals, shells and mail programs add: blanks, line breaks, quotes, and their variants
- * beyond ASCII. */
+/* Returns true for a character that terminals, shells and mail programs may add to an invitation:
+ * blanks, line breaks, quotes, and any byte beyond ASCII. */
 static bool is_filler(char c)
 {
     return (c & 0x80) || isspace((unsigned char)c) || (c && strchr("\"'`>\\", c));
@@ -286,7 +287,8 @@ static enum finding scan_without_prefix(struct scan *s)
     return size < strlen(PREFIX) && memcmp(s->at, PREFIX, size) == 0 ? CUT : FOREIGN;
 }
 
-/* The next digit of base64; 0: the text has ended; -1: another character. */
+/* Returns the next base64 digit, skipping filler. Returns 0 at the end of the text, and -1 at any
+ * other character. */
 static int next(struct scan *s)
 {
     while (s->at < s->end && is_filler(*s->at)) {
@@ -336,7 +338,8 @@ static enum finding scan_length(struct scan *s)
     return (cursor_u16(&c) ^ groups) == UINT16_MAX && s->wanted > HEAD_DIGITS ? WHOLE : ALTERED;
 }
 
-/* Text before and after the line is skipped. */
+/* Finds the invitation in a text, collects its base64 digits, and returns whether it is complete.
+ * Text before and after the invitation is skipped. */
 static enum finding scan(struct scan *s)
 {
     const char *prefix = find_prefix(s);
@@ -385,8 +388,9 @@ static int refuse(enum finding found, const struct scan *s, struct ctl_error *e)
     return ctl_fail(e, -RD_EINVALID, "%s", messages[found]);
 }
 
-/* The encoding may be the reason why the prefix was not found. It does not matter otherwise, because
- * an invitation is ASCII and has a checksum. */
+/* Adds any problem with the text's character encoding to the error, because it may be why the
+ * prefix was not found. The encoding does not matter otherwise, because an invitation is ASCII and
+ * has a checksum. */
 static void explain_encoding(const char *text, size_t size, struct ctl_error *e)
 {
     struct buf copy = BUF_INIT;

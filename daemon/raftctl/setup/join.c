@@ -23,15 +23,16 @@ struct join {
     struct ctl *ctl;
     const struct invitation *in;
     bool force;
-    bool is_unanswered; /* by all members */
+    bool is_unanswered; /* no member has answered */
     struct site *site;
     struct site_node node;
-    struct buf cert, ca; /* that the host has; empty: none */
+    struct buf cert, ca; /* the host's present files; empty if missing */
 };
 
 /* ---- What the host has ---- */
 
-/* Is the host's certificate of the line's cluster? Then the id that it names, else 0. */
+/* Returns the node id in the host's present certificate if that belongs to the invitation's
+ * cluster, and otherwise 0. */
 static uint32_t certified_id(const struct join *j)
 {
     return certificate_is_signed_by(&j->cert, &j->in->ca)
@@ -39,7 +40,8 @@ static uint32_t certified_id(const struct join *j)
                : 0;
 }
 
-/* With this line, or with another one for the same invitation. */
+/* Returns true if the host is already set up as the invited node, from this or another invitation
+ * for the same member. */
 static bool is_prepared(const struct join *j)
 {
     const struct site *s = j->site;
@@ -50,7 +52,8 @@ static bool is_prepared(const struct join *j)
                               j->in->address);
 }
 
-/* Each line has a new key. The host's own key serves as well, if all else is the same. */
+/* Returns true if the host's TLS files are usable and equivalent to those of the invitation. Each
+ * invitation has a new key, but the host's own key serves as well if all else is the same. */
 static bool has_equal_files(const struct join *j)
 {
     struct buf key = BUF_INIT, text = BUF_INIT;
@@ -68,7 +71,8 @@ static bool has_equal_files(const struct join *j)
     return has;
 }
 
-/* A line that differs replaces the files, unless raftd uses them already. */
+/* Returns true if the host is prepared for the invitation and nothing has to be written. An
+ * invitation that differs replaces the files, unless raftd already uses them. */
 static bool is_up_to_date(const struct join *j)
 {
     const struct site *s = j->site;
@@ -80,7 +84,8 @@ static bool is_up_to_date(const struct join *j)
              site_has_bytes(j->site->files[SITE_KEY], &j->in->key)));
 }
 
-/* Only a renewal changes the certificate of a member. */
+/* Fails if the host has joined, but its certificate lacks a host name of the invitation. Only a
+ * renewal changes the certificate of a member. */
 static int check_joined(const struct join *j, struct ctl_error *e)
 {
     struct buf hosts = BUF_INIT;
@@ -97,9 +102,10 @@ static int check_joined(const struct join *j, struct ctl_error *e)
     return code;
 }
 
-/* Says how this host could take the invitation. Beside other voters it may have the real data, while
- * the inviting host has lost its own. Then no command that deletes anything is offered. But its own
- * cluster gives out the name or the address only after it has removed this node. */
+/* Appends advice on how a host that has data could still accept the invitation. If its cluster has
+ * other voters, this host may have the real data while the inviting host has lost its own, so no
+ * command that deletes anything is offered. The exception is an invitation from its own cluster,
+ * which gives out the name or the address only after it has removed this node. */
 static void put_way_out(const struct site *s, bool is_same, struct buf *out)
 {
     if (is_same && s->data.other_voters) {
@@ -130,7 +136,7 @@ static int check_data(const struct join *j, struct ctl_error *e)
         return site_check_data(s, e);
     }
     const bool is_same = certified_id(j) != 0;
-    /* A line for another host is no reason to delete anything here. */
+    /* An invitation for another host is no reason to delete anything here. */
     if (units_same_address(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value,
                            j->in->address) ||
         strcmp(plan_get(&s->plan, "node", "name", TYPED_TEXT).value, j->in->name) == 0) {
@@ -152,8 +158,8 @@ static bool was_reset(const struct site *s)
     return s->data.kind == DATA_UNUSED && s->data.id == s->id;
 }
 
-/* Is the configuration that of an earlier node, which has no data any more? Its cluster can sign
- * another certificate for it, or the operator has reset it. */
+/* Returns true if the configuration is that of an earlier node without data, and may be
+ * overwritten: its cluster can sign another certificate for it, or the operator has reset it. */
 static bool has_former_node(const struct join *j)
 {
     const struct site *s = j->site;
@@ -204,7 +210,8 @@ static int check_host(const struct join *j, struct ctl_error *e)
 
 /* ---- What the cluster says ---- */
 
-/* The host's key may be that of another open invitation, or of a member whose disk is missing. */
+/* Fails if the key that the host already has is still needed, because it belongs to another open
+ * invitation, or to a member whose disk is missing. */
 static int check_former_invitation(const struct join *j, struct ctl_error *e)
 {
     const struct site *s = j->site;
@@ -265,7 +272,8 @@ static int ask_cluster(struct join *j, bool needs_answer, struct ctl_error *e)
 
 /* ---- Settings and files ---- */
 
-/* raftd needs these to be the same on all nodes. */
+/* Plans the invitation's settings that have to be the same on all nodes, and warns if the operator
+ * has set another value. */
 static void plan_shared(const struct join *j)
 {
     const struct {
@@ -300,7 +308,8 @@ static void plan_shared(const struct join *j)
     }
 }
 
-/* ca.crt is moved last, because it shows that the files are those of another cluster. */
+/* Renames the host's old TLS files to keep them. ca.crt is moved last, because it shows that the
+ * files are those of another cluster. */
 static int set_aside(const struct join *j, struct ctl_error *e)
 {
     const bool is_all = has_other_authority(j);
@@ -356,7 +365,8 @@ static int prepare(struct join *j, struct ctl_error *e)
     return code ? code : write_all(j, e);
 }
 
-/* The leader may take up the invitation of this host's raftd meanwhile. */
+/* Checks that the invitation of an already prepared host is still open. It also succeeds if the
+ * leader has meanwhile admitted this host's raftd. */
 static int confirm(struct join *j, struct ctl_error *e)
 {
     struct site *s = j->site;

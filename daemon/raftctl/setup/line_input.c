@@ -11,10 +11,9 @@
 #include "raftctl/setup/secret.h"
 
 enum {
-    /* After a line break, a terminal may still deliver more of what was pasted. It must not reach
-     * the shell. */
+    /* How long to wait after a line break for more pasted text, which must not reach the shell. */
     QUIET_MS = 100,
-    QUIET_PARTIAL_MS = 2000, /* if the line is not complete */
+    QUIET_PARTIAL_MS = 2000, /* the same if the invitation is not complete */
 };
 
 static const int endings[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
@@ -27,7 +26,7 @@ static bool is_blank(struct buf *text)
     return strspn(buf_str(text), " \t\r\n") == text->size;
 }
 
-/* 1; 0: the input has ended; -errno. */
+/* Appends one byte of standard input to `text`. Returns 1, 0 at the end of the input, or -errno. */
 static int read_byte(struct buf *text)
 {
     uint8_t byte;
@@ -61,7 +60,8 @@ static bool has_more(struct buf *text)
                 is_partial ? QUIET_PARTIAL_MS : QUIET_MS) > 0;
 }
 
-/* The terminal's own editing is off, because it cuts a line after 4,095 bytes. */
+/* Reads a line from the terminal, and handles the erase, kill and EOF keys. The terminal's own line
+ * editing is off, because it cuts a line after 4,095 bytes. */
 static int read_typed(struct buf *text)
 {
     int code;
@@ -124,7 +124,8 @@ static bool is_whole(struct buf *text)
     return is_valid;
 }
 
-/* The input may stay open after the line, as that of ssh without a terminal does. */
+/* Reads a pipe or a file until it ends or has delivered a whole invitation. The input may stay open
+ * after that, as with ssh without a terminal. */
 static int read_stream(struct buf *text)
 {
     int code;

@@ -15,7 +15,7 @@
 /* As after `bootstrap`: entry 1 is the membership, and entry 2 raises the state to level 2. */
 enum { FOUNDED_INDEX = 2, FOUNDED_TERM = 1 };
 
-/* ---- Looking ---- */
+/* ---- Inspecting ---- */
 
 static enum node_data_kind kind_of(const struct look *l)
 {

@@ -27,8 +27,8 @@ static BIO *reader(const uint8_t *data, size_t size)
     return bio;
 }
 
-/* OpenSSL gets only the certificates. It would leave a copy of a key between them in freed
- * memory. */
+/* Parses all certificates in the text. OpenSSL is given only the certificates, because it would
+ * leave a copy of a private key between them in freed memory. */
 STACK_OF(X509) * pem_certificates(const struct buf *text)
 {
     static const char begin[] = "-----BEGIN " PEM_STRING_X509 "-----";

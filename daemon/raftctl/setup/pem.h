@@ -1,5 +1,5 @@
-/* pem.h - certificates and keys between PEM text and OpenSSL's objects.
- * Threads: one. Ownership: the caller frees what it gets. */
+/* pem.h - converts certificates and keys between PEM text and OpenSSL's objects. Threads: one.
+ * Ownership: the caller frees what it gets. */
 #ifndef RAFTD_RAFTCTL_SETUP_PEM_H
 #define RAFTD_RAFTCTL_SETUP_PEM_H
 
@@ -7,23 +7,27 @@
 #include "client/error.h"
 #include "net/tls_x509.h"
 
-/* Call this before a command uses OpenSSL. It fails if the host's openssl.cnf leaves no TLS. */
+/* Fails if the host's openssl.cnf leaves OpenSSL without TLS. Call this before a command uses
+ * OpenSSL. */
 int pem_check_library(struct ctl_error *e);
 
-/* All certificates that can be read. Other text is skipped. Never NULL. */
+/* Returns all readable certificates in the text, and never NULL. Other text is skipped. */
 STACK_OF(X509) * pem_certificates(const struct buf *text);
 void pem_free_certificates(STACK_OF(X509) * all);
 
-/* The first private key, or NULL. `has_password` (may be NULL) is set if that is the reason. */
+/* Returns the first private key in the text, or NULL. If the key is encrypted, it sets
+ * `has_password`, which may be NULL. */
 EVP_PKEY *pem_key(const struct buf *text, bool *has_password);
 
 void pem_put_certificate(const X509 *cert, struct buf *out);
-void pem_put_key(const EVP_PKEY *key, struct buf *out); /* free `out` by secret_done() */
+/* Appends the private key as PEM text. Free `out` with secret_done(). */
+void pem_put_key(const EVP_PKEY *key, struct buf *out);
 
 struct pem_date {
     char text[16]; /* "2036-01-31", in UTC */
 };
-struct pem_date pem_date(const ASN1_TIME *time); /* NULL: today */
+/* Formats a certificate's time as a date, or today's date if `time` is NULL. */
+struct pem_date pem_date(const ASN1_TIME *time);
 
 struct pem_node { /* the contents of the three files of [tls] */
     const struct buf *cert, *key, *ca;
@@ -31,8 +35,10 @@ struct pem_node { /* the contents of the three files of [tls] */
     uint32_t id;
 };
 
-/* NULL: raftd would refuse these files, and the error has a phrase that says why. */
+/* Builds a TLS context from a node's files. Returns NULL if raftd would refuse them, with a phrase
+ * in the error that says why. */
 struct tls_context *pem_context(const struct pem_node *node, struct ctl_error *e);
-bool pem_is_usable(const struct pem_node *node, struct ctl_error *e); /* the same, as a check */
+/* Returns true if raftd would accept a node's TLS files, and otherwise sets the error. */
+bool pem_is_usable(const struct pem_node *node, struct ctl_error *e);
 
 #endif

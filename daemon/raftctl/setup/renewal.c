@@ -30,10 +30,10 @@ struct renewal {
     char who[INVITATION_NAME_SIZE + 32];
     struct config config;
     struct node_data data;
-    struct buf cert, key, ca; /* that the host has */
+    struct buf cert, key, ca; /* the host's present files */
     struct stat key_status;
-    struct issuers issuers; /* of the line's certificate */
-    struct buf signer;      /* the certificate of the first one */
+    struct issuers issuers; /* of the invitation's certificate */
+    struct buf signer;      /* the certificate of its direct issuer */
 };
 
 /* ---- Checks ---- */
@@ -60,8 +60,8 @@ static int check_identity(const struct renewal *r, struct ctl_error *e)
     return 0;
 }
 
-/* This host has no authority yet that could vouch for the line, and two clusters may have the same
- * name and ids. */
+/* Fails if the invitation is for another address than this member's. This host has no CA yet that
+ * could vouch for the invitation, and two clusters may have the same name and ids. */
 static int check_address(const struct renewal *r, struct ctl_error *e)
 {
     struct roster roster = {0};
@@ -96,7 +96,8 @@ static int check_data(const struct renewal *r, struct ctl_error *e)
         kind == DATA_REMOVED ? "" : ", and with --replace if the data is lost");
 }
 
-/* Certificate and key may be lost: the line replaces them. */
+/* Reads the host's TLS files, and checks that they can be replaced. The certificate and the key may
+ * be missing, because the invitation replaces them. */
 static int read_files(struct renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
@@ -142,8 +143,9 @@ static int check_certificate(const struct renewal *r, struct ctl_error *e)
 
 /* ---- Writing ---- */
 
-/* Two files cannot be replaced at once. So the key file has both keys for a moment, and raftd uses
- * the one that belongs to the certificate. The rights are for a file that was lost. */
+/* Replaces the node's certificate and key. Two files cannot be replaced atomically, so the key file
+ * has both keys for a moment, and raftd uses the key that matches the certificate. The permissions
+ * given here apply only to a file that was lost. */
 static int write_files(const struct renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
@@ -260,7 +262,8 @@ static int refuse_without_certificate(const struct renewal *r, struct ctl_error 
                     r->who, r->in->id);
 }
 
-/* With an intermediate authority, the root leaves the file, too. */
+/* Makes the member trust only the CA that signed the invitation's certificate, and require TLS. If
+ * that is an intermediate CA, its root is removed from the file too. */
 static int trust_only(const struct renewal *r, struct ctl_error *e)
 {
     if (!certificate_is_signed_by(&r->cert, &r->signer)) {
@@ -329,7 +332,8 @@ static void put_result(const struct renewal *r, struct buf *out)
                                           : ".\nraftd does not run, and will use it at its start.");
 }
 
-/* A member without TLS had no files to read. */
+/* Returns true if the renewal has changed a file or a setting. A member without TLS had no files,
+ * so it always counts as changed. */
 static bool is_changed(const struct renewal *r)
 {
     const struct config *c = &r->config;
@@ -360,7 +364,8 @@ static int print(const struct renewal *r, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-/* On a host that was never set up, the file may be missing or incomplete. */
+/* Returns true if the configuration has neither a node id nor a certificate, as on a host that was
+ * never set up. The file may then be missing or incomplete. */
 static bool lacks_identity(const char *path)
 {
     struct settings_plan *plan = mem_zalloc(sizeof *plan);

@@ -1,5 +1,5 @@
-/* renewal.h - `join` with a line for a member: it gets a new certificate, or trusts other
- * authorities. Threads: one. */
+/* renewal.h - `join` with an invitation for an existing member, which gets a new certificate or
+ * trusts other CAs. Threads: one. */
 #ifndef RAFTD_RAFTCTL_SETUP_RENEWAL_H
 #define RAFTD_RAFTCTL_SETUP_RENEWAL_H
 
@@ -7,11 +7,11 @@
 #include "client/options.h"
 #include "raftctl/setup/invitation.h"
 
-/* Writes the files that [tls] names, makes a running raftd read them, and prints the result. 0, or
- * a negative code and the error. */
+/* Applies an invitation for an existing member: writes the files that [tls] names, makes a running
+ * raftd read them, and prints the result. Returns 0, or a negative code and the error. */
 int renewal_take(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
                  struct ctl_error *e);
-/* The same, but it prints nothing. */
+/* Applies an invitation for an existing member like renewal_take(), but prints no result. */
 int renewal_apply(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
                   struct ctl_error *e);
 

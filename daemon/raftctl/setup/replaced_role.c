@@ -4,7 +4,8 @@
 
 #include "client/call.h"
 
-/* Returns -RD_ENOT_FOUND if there is no such key. */
+/* Sends `command` for the replacement key of the host `name`. Returns -RD_ENOT_FOUND if there is no
+ * such key. */
 static int ask(struct ctl *ctl, const char *command, const char *name, const char *value,
                struct ctl_error *e)
 {

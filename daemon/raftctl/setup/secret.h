@@ -7,10 +7,11 @@
 
 enum { SECRET_MAX = 256 * 1024 }; /* bytes */
 
-/* Call this before the first byte is put in. */
+/* Gives the buf its fixed capacity for a secret. Call this before the first byte is put in. */
 void secret_reserve(struct buf *b);
 
-/* Appends a file or pipe, up to its end. 0; -EFBIG: over SECRET_MAX; -errno. */
+/* Appends the contents of a file or pipe. Returns 0, -EFBIG if they exceed SECRET_MAX, or
+ * -errno. */
 int secret_read(int fd, struct buf *out);
 int secret_read_file(const char *path, struct buf *out);
 

@@ -48,8 +48,8 @@ void plan_done(struct settings_plan *p)
     buf_done(&p->conflicts);
 }
 
-/* Not from config_load(): before the changes, a file may lack its id, or ask for HTTPS without a
- * certificate. */
+/* Returns a setting from the file's text or the environment. It cannot use config_load(), because
+ * before the changes, a file may lack its id, or ask for HTTPS without a certificate. */
 struct setting plan_get(const struct settings_plan *p, const char *section, const char *key,
                         unsigned how)
 {
@@ -136,7 +136,7 @@ int plan_check(struct settings_plan *p, struct ctl_error *e)
                         "%s: %s. Delete or correct what is named here, and repeat the command",
                         p->path, buf_str(&p->conflicts));
     }
-    /* As overrides, the changes do not move the lines that an error names. */
+    /* The changes are passed as overrides, so that an error names the lines of the present file. */
     return node_config_read(p->exists ? p->path : "/dev/null", (const char *const *)p->changes,
                             p->changes_count, &p->config, e);
 }

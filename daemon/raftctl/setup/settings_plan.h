@@ -25,35 +25,41 @@ struct setting {
     bool is_given; /* in the file or in the environment; it may be empty */
     bool is_in_file;
     char value[PLAN_VALUE_SIZE];
-    char place[64]; /* "line 7", or the name of the variable */
+    char place[64]; /* where it is set: "line 7", or the name of the variable */
 };
 
-/* A missing file is an empty one. `out` has to be zeroed. */
+/* Reads the configuration file into a new plan. A missing file counts as empty. `out` has to be
+ * zeroed. */
 int plan_open(const char *path, struct settings_plan *out, struct ctl_error *e);
 void plan_done(struct settings_plan *p);
 
-/* What the operator has set, without the changes. `how` is for typed_read(). */
+/* Returns a setting as the operator has set it in the file or the environment, without the planned
+ * changes. `how` is passed to typed_read(). */
 struct setting plan_get(const struct settings_plan *p, const char *section, const char *key,
                         unsigned how);
 
-/* At most once for each key. */
+/* Plans to write a setting to the file. Call this at most once for each key. */
 void plan_set(struct settings_plan *p, const char *section, const char *key, const char *value);
-/* The same for a value that the file will have by default when it is written. */
+/* Includes a setting in the planned result without writing it to the file, because it will have
+ * that value by default. */
 void plan_assume(struct settings_plan *p, const char *section, const char *key, const char *value);
-/* Writes down the value of the key's variable, because a service does not start with the caller's
- * environment. Does nothing if the file or a change has the key. */
+/* Plans to write the value of the key's environment variable to the file, because a service does
+ * not start with the caller's environment. Does nothing if the file or a change has the key. */
 void plan_record(struct settings_plan *p, const char *section, const char *key);
-/* As plan_set() if the operator has not set it, else as plan_record(). */
+/* Plans a default: calls plan_set() if the operator has not set the key, and otherwise
+ * plan_record(). */
 void plan_offer(struct settings_plan *p, const char *section, const char *key, const char *value);
 
-/* Notes that a setting contradicts the command. `why` continues the sentence. */
+/* Records that a setting contradicts the command. `why` continues the sentence of the message. */
 void plan_conflict(struct settings_plan *p, const char *name, const struct setting *s,
                    const char *why, ...) __attribute__((format(printf, 4, 5)));
 
-/* Reports all conflicts, or else loads the result as raftd would. Writes nothing. */
+/* Fails with all recorded conflicts, or else loads the planned result as raftd would. Writes
+ * nothing. */
 int plan_check(struct settings_plan *p, struct ctl_error *e);
 
-/* Replaces the file, if the new text differs, and loads with the same result. */
+/* Replaces the configuration file if the plan changes it, after checking that the new text loads
+ * with the planned result. */
 int plan_write(struct settings_plan *p, struct ctl_error *e);
 
 #endif

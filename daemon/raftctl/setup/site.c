@@ -72,7 +72,7 @@ bool site_has_bytes(const char *path, const struct buf *bytes)
 
 /* ---- Paths ---- */
 
-/* The directory of a file; "" is the root. */
+/* Copies the directory part of a path into `dir`. The root directory becomes "". */
 static void dir_of(const char *path, char *dir, size_t size)
 {
     const char *slash = strrchr(path, '/');
@@ -80,7 +80,8 @@ static void dir_of(const char *path, char *dir, size_t size)
     (void)snprintf(dir, size, "%.*s", slash ? (int)(slash - path) : 1, slash ? path : ".");
 }
 
-/* Resolves the part of the path that exists, so that a repetition gets the same text. */
+/* Makes a path absolute. It resolves the part that exists, so that a repeated command gets the same
+ * text. Returns 0 or -errno. */
 static int make_absolute(const char *path, char out[PATH_MAX])
 {
     char whole[PATH_MAX], known[PATH_MAX];
@@ -141,7 +142,8 @@ static int find_paths(struct site *s, const char *path, struct ctl_error *e)
     return 0;
 }
 
-/* A file without data_dir that may be in use keeps the default directory. */
+/* Chooses the data directory: as configured, the default one, or beside the configuration. A
+ * configuration without data_dir that may be in use keeps the default directory. */
 static void find_data_dir(struct site *s)
 {
     const struct setting given = plan_get(&s->plan, "node", "data_dir", TYPED_TEXT | TYPED_PATH);
@@ -157,7 +159,8 @@ static void find_data_dir(struct site *s)
     }
 }
 
-/* Beside the configuration, another user needs a directory of its own for the socket. */
+/* Chooses the path of the admin socket. Beside the configuration, a raftd that runs as another user
+ * needs a directory of its own for the socket. */
 static void find_socket(struct site *s)
 {
     const struct setting given = plan_get(&s->plan, "admin", "socket", TYPED_TEXT);
@@ -173,7 +176,7 @@ static void find_socket(struct site *s)
 
 /* ---- The user of raftd ---- */
 
-/* The first path that the owner could not use, or NULL. */
+/* Returns the first path of the node that raftd's user could not access, or NULL. */
 static const char *out_of_reach(const struct site *s, char socket_dir[SITE_PATH_SIZE])
 {
     dir_of(s->socket, socket_dir, SITE_PATH_SIZE);
@@ -193,7 +196,8 @@ static const char *out_of_reach(const struct site *s, char socket_dir[SITE_PATH_
     return NULL;
 }
 
-/* root may try raftd in a place that the user raftd cannot reach. Then raftd runs as root. */
+/* Chooses the user that raftd will run as, and the socket. If root sets up a node in a place that
+ * the user raftd cannot reach, raftd runs as root. */
 static void find_owner(struct site *s)
 {
     char socket_dir[SITE_PATH_SIZE];
@@ -367,7 +371,7 @@ static void plan_tls(struct site *s)
     }
 }
 
-/* ---- Where it listens ---- */
+/* ---- The listen addresses ---- */
 
 static bool fits(const struct site *s, const struct site_node *node, const struct host_port *own,
                  const struct host_port *listen)
@@ -384,7 +388,8 @@ static bool fits(const struct site *s, const struct site_node *node, const struc
     return listen->port == own->port && (!node->replaces || units_is_wildcard(listen));
 }
 
-/* plan_check() reports a value that is no address. */
+/* Plans `listen` in [node] so that it serves the advertised address. A value that is no address is
+ * left for plan_check() to report. */
 static void plan_listen(struct site *s, const struct site_node *node, const struct host_port *own)
 {
     const struct setting old = plan_get(&s->plan, "node", "listen", TYPED_WORD);
@@ -411,7 +416,8 @@ static void plan_listen(struct site *s, const struct site_node *node, const stru
     plan_set(&s->plan, "node", "listen", text);
 }
 
-/* Several nodes on one host cannot all have the default port of [http]. */
+/* Plans a port for [http] that is derived from the node's port, because several nodes on one host
+ * cannot all have the default. */
 static void plan_http(struct site *s, const struct host_port *own)
 {
     struct host_port http = endpoint_is_loopback(own) ? *own : (struct host_port){"127.0.0.1", 0};
@@ -501,7 +507,8 @@ static int check_data(const struct site *s, bool may_run, struct ctl_error *e)
     return code;
 }
 
-/* The service is enabled, so an empty raftd runs on each host that has booted since the
+/* Fails if the data directory is in use or has data. An idle service is allowed, because the
+ * service is enabled, so an empty raftd runs on each host that has booted since the
  * installation. */
 int site_check_data(const struct site *s, struct ctl_error *e)
 {
@@ -568,7 +575,8 @@ int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e)
 
 /* ---- Writing ---- */
 
-/* Other users may be in a group such as "users", so only a group with the owner's name will do. */
+/* Returns the owner and the mode for a node's key. The group may read it only if it has the name of
+ * raftd's user, because a group such as "users" may include others. */
 struct rights site_key_rights(const struct owner *o)
 {
     struct account group;
@@ -589,7 +597,8 @@ int site_write(const struct site *s, enum site_file file, const struct buf *byte
     return place_write(s->files[file], &content, e);
 }
 
-/* A directory that did not exist could not be locked before the checks. */
+/* Creates and locks the configuration's directory, which did not exist when the checks ran. Fails
+ * if another command has written to it meanwhile. */
 static int lock_new_dir(struct site *s, struct ctl_error *e)
 {
     int code = place_make_dir(s->dir, (struct rights){geteuid(), getegid(), 0755}, e);
@@ -647,7 +656,8 @@ int site_write_settings(struct site *s, struct ctl_error *e)
     return code;
 }
 
-/* raftd reads none of the files before the settings name them, so no mark is needed. */
+/* Installs TLS files and settings on a member without TLS. tls/UNFINISHED is not needed, because
+ * raftd reads none of the files before the settings name them. */
 int site_add_tls(struct site *s, const struct invitation *in, struct ctl_error *e)
 {
     const struct buf *const bytes[] = {

@@ -2,11 +2,13 @@
 
 #include "client/wait.h"
 
-enum { NEWS_MS = 1500, LOOK_MS = 20 }; /* the last step of a member may still be on its way here */
+/* a member's report of its last step may take this long to arrive */
+enum { NEWS_MS = 1500, LOOK_MS = 20 };
 
 typedef bool is_behind_fn(const struct roster_member *m, const struct issuers *issuers);
 
-/* A member that has never reported its authorities may have got them by hand. */
+/* Returns true if the member has reported its trusted CAs, and none of them is among the issuers. A
+ * member that has never reported them may have got them by hand. */
 static bool lacks_trust(const struct roster_member *m, const struct issuers *issuers)
 {
     for (uint32_t i = 0; i < issuers->count * m->trusts_count; i++) {
@@ -22,7 +24,8 @@ static bool lacks_certificate(const struct roster_member *m, const struct issuer
     return m->signer != issuers->ids[0];
 }
 
-/* Leaves NULL in `out` if no other member is behind. */
+/* Sets `out` to another member for which `is_behind` still holds after a short wait, or to NULL if
+ * there is none. */
 static int find_behind(struct ctl *ctl, is_behind_fn *is_behind, const struct issuers *issuers,
                        struct roster *r, const struct roster_member **out, struct ctl_error *e)
 {

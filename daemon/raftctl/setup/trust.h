@@ -1,15 +1,17 @@
-/* trust.h - is it too early for a step of a change of the authority? Each step on one member needs
- * the step before it on all members. Threads: one. */
+/* trust.h - checks whether the other members are ready for the next step in a change of the CA.
+ * Each step on one member needs the previous step on all members. Threads: one. */
 #ifndef RAFTD_RAFTCTL_SETUP_TRUST_H
 #define RAFTD_RAFTCTL_SETUP_TRUST_H
 
 #include "raftctl/setup/certificate.h"
 #include "raftctl/setup/roster.h"
 
-/* These two ask the local raftd. 0, or a negative code and the error. */
-/* Before this member shows a certificate with these issuers. */
+/* Both functions ask the local raftd, and return 0, or a negative code and the error. */
+/* Fails if another member does not yet trust any of these issuers. Call this before this member
+ * uses a certificate from them. */
 int trust_check_trusted(struct ctl *ctl, const struct issuers *issuers, struct ctl_error *e);
-/* Before it trusts only the first of them. */
+/* Fails if another member has no certificate from the first of these issuers yet. Call this before
+ * this member trusts only that CA. */
 int trust_check_renewed(struct ctl *ctl, const struct issuers *issuers, struct ctl_error *e);
 
 #endif
