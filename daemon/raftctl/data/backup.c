@@ -25,14 +25,14 @@ struct taking {
     struct ctl *ctl;
     const struct command *command;
     struct backup_writer file;
-    struct backup backup; /* when the file is verified */
+    struct backup backup; /* set when the file is verified */
     uint64_t request;
     uint64_t tell_at; /* when to show progress; UINT64_MAX: never */
     bool told;
     bool is_unconfirmed; /* no leader has confirmed that the backup has all writes */
 };
 
-/* ---- How far it is ---- */
+/* ---- Progress ---- */
 
 static void tell(struct taking *t)
 {
@@ -56,7 +56,8 @@ static bool says_unconfirmed(const struct blob *result)
     return is_unconfirmed;
 }
 
-/* 0; 1: this was the last piece; or a negative code. */
+/* Handles one reply to the backup request, and appends its piece to the file. Returns 0, 1 after
+ * the last reply, or a negative code. */
 static int take_reply(struct taking *t, const struct admin_reply *reply, struct ctl_error *e)
 {
     if (client_is_refusal(reply) || (reply->id == t->request && reply->code)) {
@@ -75,7 +76,7 @@ static int take_reply(struct taking *t, const struct admin_reply *reply, struct 
     return backup_add(&t->file, reply->json->data, reply->json->size, e);
 }
 
-/* Receive the next reply, and show progress meanwhile. */
+/* Receives the next reply, and shows progress meanwhile. */
 static int receive(struct taking *t, uint64_t deadline, struct admin_reply *reply,
                    struct ctl_error *e)
 {
@@ -89,7 +90,8 @@ static int receive(struct taking *t, uint64_t deadline, struct admin_reply *repl
     }
 }
 
-/* The timeout applies to each piece, because the time for all of them depends on their number. */
+/* Requests a backup from raftd, and writes all of its pieces. The timeout applies to each piece,
+ * because the total time depends on their number. */
 static int take_pieces(struct taking *t, struct ctl_error *e)
 {
     const uint64_t timeout_ms = t->ctl->timeout_ms;
@@ -108,7 +110,8 @@ static int take_pieces(struct taking *t, struct ctl_error *e)
     return code < 0 ? code : 0;
 }
 
-/* Leaves a verified file. `path` is as for backup_create(). */
+/* Downloads a backup into a temporary file beside `path`, or into memory if `path` is NULL, and
+ * verifies it. */
 static int take(struct taking *t, const char *path, struct ctl_error *e)
 {
     int code = backup_create(&t->file, path, e);
@@ -121,7 +124,8 @@ static int take(struct taking *t, const char *path, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-/* Call this after the backup is written to `name`, because it may be the last copy of the data. */
+/* Fails if no leader has confirmed that the backup has the latest writes. Call this after the
+ * backup is written to `name`, because it may be the last copy of the data. */
 static int check_confirmed(const struct taking *t, const char *name, struct ctl_error *e)
 {
     if (!t->is_unconfirmed) {
@@ -134,7 +138,8 @@ static int check_confirmed(const struct taking *t, const char *name, struct ctl_
                     t->backup.head.revision, name);
 }
 
-/* `removed`: the number of older backups; NULL: it is not one of a series. */
+/* Prints the result of a backup. `removed` is the number of older backups that were deleted, or
+ * NULL without --keep. */
 static int print(const struct taking *t, const char *name, const uint64_t *removed,
                  struct ctl_error *e)
 {
@@ -181,7 +186,7 @@ static int to_stdout(struct taking *t, struct ctl_error *e)
     return code || t->ctl->quiet ? code : print(t, "standard output", NULL, e);
 }
 
-/* Leaves a backup with its final name. */
+/* Takes a backup, and gives it its dated name in the directory of the series. */
 static int add_to_series(struct taking *t, struct series *series, struct ctl_error *e)
 {
     const int code = take(t, buf_str(&series->stem), e);
@@ -197,8 +202,8 @@ static void forget(struct taking *t)
     client_close(&t->ctl->client);
 }
 
-/* Removes old backups, and tries again. It first takes a backup in memory. That names the cluster,
- * and shows that only the disk is at fault. */
+/* Removes old backups from a full disk, and tries again. It first takes a backup in memory, which
+ * gives the cluster's id and shows that only the disk is at fault. */
 static int add_to_full_series(struct taking *t, struct series *series, uint64_t keep,
                               uint64_t *removed, struct ctl_error *e)
 {
@@ -257,10 +262,11 @@ static int to_series(struct taking *t, const char *directory, uint64_t keep, str
     return code;
 }
 
-/* ---- What raftd learns of a series ---- */
+/* ---- Reporting the results of a series to raftd ---- */
 
-/* Sends `note-backup`, and waits briefly for the answer. The backup does not depend on that. False:
- * raftd has refused it, because it does not know the request or this user is unprivileged. */
+/* Reports a step of the backup to raftd with `note-backup`, and waits briefly for the answer, on
+ * which the backup does not depend. Returns false if raftd has refused the request, because it does
+ * not know it or this user is unprivileged. */
 static bool note(const struct ctl *ctl, const char *step, const char *why)
 {
     const uint64_t deadline = ctl_deadline(min_u64(ctl->timeout_ms, NOTE_WAIT_MS));
@@ -301,7 +307,7 @@ static int forget_series(struct ctl *ctl, const struct invocation *inv, struct c
     return ctl_print_result(ctl, &out, e);
 }
 
-/* ---- Its forms ---- */
+/* ---- The forms of the command ---- */
 
 bool backup_streams(const struct invocation *inv)
 {
@@ -338,7 +344,7 @@ int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     const int code = back_up(ctl, inv, e);
 
     if (is_noted) {
-        client_close(&ctl->client); /* raftd may have no place for a second connection */
+        client_close(&ctl->client); /* raftd may have no slot for a second connection */
         (void)note(ctl, code ? "failed" : "succeeded", code ? e->message : NULL);
     }
     return code;

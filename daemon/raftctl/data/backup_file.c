@@ -42,7 +42,7 @@ struct reader {
     int fd;
     uint64_t at;      /* bytes read */
     uint64_t piece;   /* where the current piece begins */
-    uint64_t counted; /* bytes of all pieces before it, as the tail counts them */
+    uint64_t counted; /* bytes of all earlier pieces, as the tail counts them */
     struct buf buf;
     enum stream_kind kind; /* of the last piece; 0: none yet */
     struct backup *backup;
@@ -57,7 +57,7 @@ static int damaged(struct reader *r, const char *why)
                     why);
 }
 
-/* Returns fewer bytes only at the end of the file. */
+/* Reads `size` bytes, or fewer at the end of the file. Returns their number, or a negative code. */
 static ssize_t read_up_to(struct reader *r, void *out, size_t size)
 {
     size_t done = 0;
@@ -91,7 +91,7 @@ static int read_exactly(struct reader *r, void *out, size_t size)
     return n < 0 ? (int)n : 0;
 }
 
-/* By gzip, zstd, xz or bzip2. */
+/* Returns true if the file begins with the magic number of gzip, zstd, xz or bzip2. */
 static bool is_compressed(const uint8_t *head)
 {
     static const char *const marks[] = {"\037\213", "\050\265\057\375", "\3757zXZ", "BZh"};
@@ -132,7 +132,8 @@ static int read_magic(struct reader *r, uint32_t *format)
     return 0;
 }
 
-/* 1: a piece is in the buffer; 0: the file ends here. */
+/* Reads the next piece into the buffer and verifies its checksum. Returns 1, 0 at the end of the
+ * file, or a negative code. */
 static int read_piece(struct reader *r)
 {
     uint8_t frame[FRAME_SIZE];
@@ -242,7 +243,7 @@ static int read_backup(int fd, const char *name, bool keeps_rows, struct backup 
         code = take_piece(&r);
     }
     code = code ? code : take_end(&r);
-    if (code == 0 && format > 2 && format != out->level) { /* it has no checksum */
+    if (code == 0 && format > 2 && format != out->level) { /* the format field has no checksum */
         code = ctl_fail(e, -RD_EINVALID, "%s is damaged: its format does not fit its data", name);
     }
     buf_done(&r.buf);
@@ -361,7 +362,8 @@ static int write_all(struct backup_writer *w, const void *data, size_t size, str
     return 0;
 }
 
-/* A device, a link or a directory must not be replaced by a file. */
+/* Fails if `path` exists and is not a regular file, because a device, a link or a directory must
+ * not be replaced. */
 static int check_target(const char *path, struct ctl_error *e)
 {
     struct stat st;
@@ -375,8 +377,9 @@ static int check_target(const char *path, struct ctl_error *e)
     return 0;
 }
 
-/* A signal removes the file, and then ends the process as usual. Signals that are ignored stay
- * ignored. They are blocked until their handler knows the name of the file. */
+/* Creates the temporary file, and installs handlers that remove it before a signal ends the
+ * process. Ignored signals stay ignored. The signals are blocked until their handler knows the
+ * file's name. */
 static int make_temporary(struct backup_writer *w, struct ctl_error *e)
 {
     static const int endings[] = {SIGINT, SIGTERM, SIGHUP};
@@ -456,7 +459,8 @@ static int sync_directory(const struct backup_writer *w, struct ctl_error *e)
                : 0;
 }
 
-/* The level is known only when all rows are read. False: see errno. */
+/* Writes the state's level into the file's format field, which is possible only after all rows are
+ * read. Returns false with errno on failure. */
 static bool set_format(const struct backup_writer *w, unsigned level)
 {
     uint32_t format = htole32(level);
@@ -470,7 +474,7 @@ int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error 
         return cannot_write(w, errno, e);
     }
     int code = read_backup(w->fd, "what raftd sent", false, out, e);
-    /* also after a failed check, which an error of the disk would explain */
+    /* The file is synced also after a failed check, which a disk error would explain. */
     if ((code == 0 && !set_format(w, out->level)) || fsync(w->fd) != 0) {
         code = cannot_write(w, errno, e);
         backup_done(out);
@@ -501,7 +505,8 @@ int backup_send(struct backup_writer *w, struct ctl_error *e)
     (void)signal(SIGPIPE, SIG_IGN); /* a backup must not fail without a message */
     int code = write_all(&out, data, w->bytes, e);
     (void)munmap(data, w->bytes);
-    if (code == 0 && fsync(out.fd) != 0 && errno != EINVAL) { /* EINVAL: it is not a file */
+    /* EINVAL: standard output is not a file */
+    if (code == 0 && fsync(out.fd) != 0 && errno != EINVAL) {
         code = cannot_write(&out, errno, e);
     }
     return code;

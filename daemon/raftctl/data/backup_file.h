@@ -26,7 +26,7 @@
 
 struct backup { /* complete and verified */
     struct stream_origin origin;
-    struct stream_head head; /* its membership is in `membership` */
+    struct stream_head head; /* without its membership, which is in `membership` */
     struct blob *membership;
     uint64_t keys;
     unsigned level;
@@ -34,22 +34,24 @@ struct backup { /* complete and verified */
     uint64_t bytes;      /* size of the file */
 };
 
-/* Read and verify a whole file: checksums, order and length of the pieces, and the digest of the
- * rows. `name` is the name of the file in errors, which also give the offset. 0; or a negative
- * code, and there is nothing to free. It needs memory for only one piece, because it often runs beside
- * a raftd that has the same data. */
+/* Reads and verifies a whole backup file: the checksums, the order and length of the pieces, and
+ * the digest of the rows. Errors call the file `name`, and give the offset. Returns 0, or a
+ * negative code with nothing to free. It needs memory for only one piece, because it often runs
+ * beside a raftd that has the same data. */
 int backup_check(const char *path, const char *name, struct backup *out, struct ctl_error *e);
 void backup_done(struct backup *b);
 
-/* For a FILE of the command line, where - is standard input: its name in messages, backup_check(),
- * and the same with the rows in `out->state`. -RD_EUSAGE: the name is empty, or standard input is a terminal. */
+/* These three take a FILE argument, where - is standard input. They return its name for messages,
+ * verify it like backup_check(), and also load its rows into `out->state`. An empty name, or a
+ * terminal as standard input, gives -RD_EUSAGE. */
 const char *backup_file_name(const char *file);
 int backup_check_file(const char *file, struct backup *out, struct ctl_error *e);
 int backup_load_file(const char *file, struct backup *out, struct ctl_error *e);
 
-/* Append what a backup is: "812 bytes, 3 keys, as of entry ...". */
+/* Appends a description of the backup: "812 bytes, 3 keys, as of entry ...". */
 void backup_put_text(const struct backup *b, struct buf *out);
-json_t *backup_json(const struct backup *b); /* the caller owns it */
+/* Returns a description of the backup as a JSON object, which the caller owns. */
+json_t *backup_json(const struct backup *b);
 
 /* ---- Writing ---- */
 
@@ -60,16 +62,18 @@ struct backup_writer {
     uint64_t bytes;
 };
 
-/* Begin a file beside `path`. NULL: in memory, for backup_send(). */
+/* Begins a backup in a temporary file beside `path`. If `path` is NULL, it is kept in memory, for
+ * backup_send(). */
 int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e);
 int backup_add(struct backup_writer *w, const void *piece, size_t size, struct ctl_error *e);
-/* Verify the file as backup_check() does, and sync it. The caller frees `out`. */
+/* Verifies the written file as backup_check() does, and syncs it. The caller frees `out`. */
 int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error *e);
-/* Give a verified file its final name, in the same directory. */
+/* Gives a verified file its final name, in the same directory. */
 int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e);
-/* Copy a verified file to standard output. */
+/* Copies a verified backup to standard output. */
 int backup_send(struct backup_writer *w, struct ctl_error *e);
-/* Close the file. If it was not committed, it is removed. Allowed after a failed backup_create(). */
+/* Closes the file, and removes it if it was not committed. This may be called after a failed
+ * backup_create(). */
 void backup_close(struct backup_writer *w);
 
 #endif

@@ -151,7 +151,7 @@ static void put_text(const struct look *l, struct buf *out)
     }
 }
 
-/* ---- Damage, or another version's ---- */
+/* ---- Damaged data, or the data of another version ---- */
 
 static int report_problem(const struct ctl *ctl, const char *verdict, const char *reason,
                           struct ctl_error *e)
@@ -162,7 +162,8 @@ static int report_problem(const struct ctl *ctl, const char *verdict, const char
     return code ? code : 1;
 }
 
-/* The reason, if the log is sound and the state is not. */
+/* Describes a damaged state beside an intact log in `reason`, and says whether raftd can rebuild
+ * it. */
 static void put_bad_state(const struct look *l, struct buf *reason)
 {
     if (l->state_why[0]) {

@@ -20,7 +20,7 @@ enum { REASON_SIZE = 4096 };
 struct shared { /* memory that the child writes and the parent reads */
     bool done;  /* the job has returned */
     int code;
-    char reason[REASON_SIZE]; /* the first error that it has logged */
+    char reason[REASON_SIZE]; /* the first error that the child has logged */
     uint8_t answer[];
 };
 
@@ -39,8 +39,8 @@ static void put_field(const struct log_field *f, struct buf *out)
     }
 }
 
-/* Keeps the first error as "message (key value, key value): advice". The field `cause` already says
- * what `error` and `free_bytes` mean. */
+/* Log handler that stores the first error as "message (key value, key value): advice". It skips the
+ * fields `error` and `free_bytes`, because `cause` already explains them. */
 static void keep_reason(const char *message, va_list args)
 {
     struct buf details = BUF_INIT;
@@ -95,7 +95,7 @@ static void become_owner(const char *data_dir)
     _exit(0);
 }
 
-/* ---- Its parent ---- */
+/* ---- The parent ---- */
 
 /* Appends the first error that the child has logged, or else how it has ended. A child that exits from
  * a signal handler cannot log, and writes its last words to stderr. */

@@ -10,11 +10,12 @@ run_fn check_run;   /* verifies a data directory offline, or a backup */
 run_fn recover_run; /* after a permanent loss of quorum, one node's data becomes the cluster's */
 run_fn reset_run;   /* makes a data directory empty, and keeps the node's id */
 
-/* Their long help. */
+/* The long help of these commands. */
 extern const char backup_details[], restore_details[], check_details[], recover_details[],
     reset_details[];
 
-/* Is this command line, which may be wrong, `backup -`? */
+/* Returns true if the command line, which may be invalid, is `backup -` and so writes the backup to
+ * standard output. */
 bool backup_streams(const struct invocation *inv);
 
 #endif

@@ -18,8 +18,8 @@ struct leased { /* plain data, so a child can answer with it */
     char names[LEASED_NAMES_MAX][LEASED_NAME_SIZE]; /* printable; may be cut short */
 };
 
-/* Counts the keys, and names the first ones. The contestants of locks come last, because their
- * eviction makes them harmless. */
+/* Counts the keys that have a lease, and collects the first names. The keys of lock candidates come
+ * last, because their eviction makes them harmless. */
 void leased_find(const struct state *s, struct leased *out);
 
 /* Finds a key from which an application could choose a leader that has outdated data. That is a key
@@ -27,8 +27,9 @@ void leased_find(const struct state *s, struct leased *out);
  * its current hosts. Returns false if there is none. */
 bool leased_find_outdated(const struct state *s, char name[LEASED_NAME_SIZE]);
 
-/* Appends lines that name the keys, and the steps of the manual. Each begins with a newline.
- * `are_stopped`: the user has confirmed that the applications are stopped. */
+/* Appends lines that name the leased keys and point to the steps in the manual. Each line begins
+ * with a newline. `are_stopped` means that the user has confirmed that the applications are
+ * stopped. */
 void leased_put_advice(const struct leased *l, bool are_stopped, struct buf *out);
 /* Adds `leased_keys` and `leased_keys_count` to the object, and returns it. */
 json_t *leased_add_json(const struct leased *l, json_t *object);

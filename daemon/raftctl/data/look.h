@@ -1,4 +1,5 @@
-/* look.h - the content of a data directory, as plain data. Threads: one. */
+/* look.h - summarizes the contents of a data directory as plain data, and creates the store of a
+ * new cluster. Threads: one. */
 #ifndef RAFTD_RAFTCTL_DATA_LOOK_H
 #define RAFTD_RAFTCTL_DATA_LOOK_H
 
@@ -14,17 +15,19 @@ struct look {
     bool has_membership;
     struct raft_membership membership; /* the newest in the log, committed or not */
     bool state_is_bad;                 /* the rows of the state cannot be used */
-    char state_why[LOOK_WHY_SIZE];     /* the reason; "": it is in the store's log */
+    char state_why[LOOK_WHY_SIZE];     /* the reason; "" if it is in the store's log */
 };
 
-/* Runs in a child (see child.h). 0, or a negative code. A bad state is not an error here. */
+/* Summarizes an open store in `out`. Runs in a child (see child.h). Returns 0, or a negative code.
+ * A damaged state is not an error here. */
 int look_at(struct store_offline *o, struct look *out);
-/* The same for a store that is not open, as a child_job. */
+/* Opens the store in `data_dir` and summarizes it like look_at(). This is a child_job. */
 int look_at_dir(const void *data_dir, void *look);
 
 /* Loads the rows into a new state, and compares its digest with the one that was stored. */
 int look_load(struct store_offline *o, struct state *state);
-/* The rows as the store takes them. They point into `rows`; the caller frees the array. */
+/* Converts the state's rows to the array that the store takes. Its items point into `rows`, and the
+ * caller frees the array. */
 struct store_row *look_store_rows(const struct state_rows *rows);
 
 struct look_founding { /* the store of a new cluster */
@@ -32,16 +35,18 @@ struct look_founding { /* the store of a new cluster */
     struct uuid cluster;
     struct raft_member self; /* its only member */
     struct state *state;
-    struct raft_point at; /* the log begins after it */
+    struct raft_point at; /* the log begins after this point */
 };
-/* Makes it, as a child_job without an answer. */
+/* Creates the store of a new cluster from a struct look_founding. This is a child_job without an
+ * answer. */
 int look_found(const void *founding, void *answer);
 
-/* This node in the membership. NULL: it is not a member with this store. Borrowed. */
+/* Returns this node's entry in the stored membership, or NULL if it is not a member with this
+ * store. */
 const struct raft_member *look_member(const struct look *l);
-/* The index of the entry that removed this node; 0: none. */
+/* Returns the index of the entry that removed this node, or 0 if it was not removed. */
 raft_index look_removed(const struct look *l);
-/* Does the log hold all entries, so that the state can be made from it? */
+/* Returns true if the log still has all entries, so that the state can be rebuilt from it. */
 bool look_is_whole_log(const struct look *l);
 
 #endif

@@ -7,19 +7,19 @@
 
 #include "client/command.h"
 
-/* What both commands say before the next step. */
+/* What both commands print before the next step. */
 #define NUMBERS_EVICTED                                                                            \
     "\nAll holders of locks and waiting clients are evicted. A holder that this data does not "    \
     "know can run for one more TTL."
 
-/* What they say if `could_be_short` is set, while the user can still choose. */
+/* What both commands print if `could_be_short` is set, while the user can still choose. */
 #define NUMBERS_LONG                                                                               \
     "The revision gets 16 digits, because the data is of raftd 0.9.0 or earlier, and clients may " \
     "have seen such fences after an earlier restore or recover. APISIX needs at most 14 digits: "  \
     "if no client has seen a fence of 16 digits, give --revision short."
 
 struct numbers_wish {        /* the options of the command */
-    uint64_t revision, term; /* 0: it comes from the clock */
+    uint64_t revision, term; /* 0: take the number from the clock */
     bool is_short;           /* --revision short */
 };
 
@@ -34,8 +34,8 @@ struct numbers {
 };
 
 struct numbers_wish numbers_wish(const struct invocation *inv);
-/* Chooses a revision of at most 14 digits, unless clients may have seen a longer one. Refuses
- * numbers that are not above those of the data, or are too high. */
+/* Chooses the new revision and term. The revision has at most 14 digits, unless clients may have
+ * seen a longer one. Fails if a number is not above that of the data, or is too high. */
 int numbers_choose(const struct numbers_wish *wish, const struct numbers_stored *stored,
                    struct numbers *out, struct ctl_error *e);
 

@@ -40,7 +40,8 @@ struct owner owner_of(const char *data_dir)
     return o;
 }
 
-/* The answer is ENOENT only if the directories before the missing name could be entered. */
+/* Returns true if the path can be accessed with `mode`, or is missing. access() gives ENOENT only
+ * if the directories before the missing name could be entered. */
 static bool may(const char *path, int mode)
 {
     return access(path, mode) == 0 || errno == ENOENT;

@@ -27,13 +27,13 @@ static int fail(struct ctl_error *e, int error, const char *verb, const char *pa
                     err_text(-error));
 }
 
-/* Returns 0 or an errno, as do the other functions here that have no ctl_error. */
+/* Syncs a directory. Returns 0 or an errno, like all functions here that take no ctl_error. */
 static int sync_dir(int dir)
 {
     return -fd_sync_dir(dir, ".");
 }
 
-/* The mode does not depend on the umask. */
+/* Creates a directory with exactly this mode, regardless of the umask, and syncs its parent. */
 static int make_dir(int dir, const char *name, mode_t mode)
 {
     const mode_t mask = umask(0);
@@ -53,7 +53,8 @@ struct walk {
     unsigned links;
 };
 
-/* The name "" is the root. */
+/* Makes `dir` the current directory of the place, and appends `name` to its path. The name "" is
+ * the root. */
 static void enter(struct place *p, int dir, const char *name)
 {
     const size_t used = *name ? strlen(p->dir_path) : 0;
@@ -90,7 +91,7 @@ static int follow(struct walk *w, int link)
     return 0;
 }
 
-/* Moves the first name of the rest into the place. */
+/* Moves the next component of the remaining path into the place's `name`. */
 static int take_name(struct walk *w)
 {
     const char *name = w->rest + strspn(w->rest, "/");
@@ -223,7 +224,8 @@ int place_read(const char *path, struct ctl_error *e)
     return fd < 0 ? fail(e, error, "read", path) : fd;
 }
 
-/* Without /proc, or without an access control list, there is nothing to copy. */
+/* Copies the old file's access control list to `fd`. Does nothing without /proc, or if there is no
+ * such list. */
 static void copy_acl(const struct place *p, int fd)
 {
     char path[NAME_SIZE];
@@ -265,7 +267,8 @@ static int write_draft(const struct place *p, const char *draft, const struct pl
     return close(fd) == 0 || error ? error : errno;
 }
 
-/* Some file systems have no RENAME_NOREPLACE. */
+/* Renames a file within a directory, and syncs the directory. With `is_new`, the target must not
+ * exist. Some file systems have no RENAME_NOREPLACE, so a hard link is the fallback. */
 static int move(int dir, const char *from, const char *to, bool is_new)
 {
     int error = renameat2(dir, from, dir, to, is_new ? RENAME_NOREPLACE : 0) ? errno : 0;
@@ -353,7 +356,8 @@ static int give_dir(int dir, const char *name, struct rights rights)
     return error;
 }
 
-/* It gets its name when it has its owner. */
+/* Creates a directory for another user under a temporary name, and renames it once it has its
+ * owner. */
 static int make_given_dir(const struct place *p, struct rights rights)
 {
     char draft[NAME_SIZE];

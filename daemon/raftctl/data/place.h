@@ -1,7 +1,8 @@
-/* place.h - the place of a file: its directory, opened, and its name there.
+/* place.h - reads and atomically writes files without following untrusted links. A *place* is a
+ * file's opened directory and its name there.
  *
  * root writes here, perhaps in directories that raftd can write. So a path is resolved one name at
- * a time, and a symbolic link is followed by root only if it belongs to root.
+ * a time, and root follows a symbolic link only if it belongs to root.
  *
  * Threads: one. Errors: 0, or a negative code and the error. */
 #ifndef RAFTD_RAFTCTL_DATA_PLACE_H
@@ -15,9 +16,9 @@
 
 struct place {
     int dir;      /* O_PATH. If directories are missing, the last one that exists */
-    bool has_dir; /* none is missing */
+    bool has_dir; /* no directory is missing */
     bool exists;
-    struct stat st; /* if it exists; never that of a link */
+    struct stat st; /* if the file exists; never that of a link */
     char name[NAME_MAX + 1];
     char dir_path[PATH_MAX]; /* of `dir`, without links: empty, or with a / at its end */
 };
@@ -28,11 +29,12 @@ struct rights {
     mode_t mode;
 };
 
-/* With `make_dirs`, missing directories above the file are made. Call place_close() after 0. */
+/* Resolves a path, and opens its directory. With `make_dirs`, missing directories are created. Call
+ * place_close() after a success. */
 int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_error *e);
 void place_close(struct place *p);
 
-/* Are the paths equal, or do they lead to one file? */
+/* Returns true if the paths are equal or lead to the same file. */
 bool place_is_same(const char *a, const char *b);
 
 /* Checks that place_write() can work. Changes nothing. */
@@ -41,27 +43,29 @@ int place_check(const char *path, struct ctl_error *e);
 /* Opens a regular file for reading. Returns a descriptor. */
 int place_read(const char *path, struct ctl_error *e);
 
-/* Gets the path of the complete new file before it replaces the old one. */
+/* A callback that checks the complete new file at the path `draft` before it replaces the old
+ * file. */
 typedef int place_judge(const void *arg, const char *draft, struct ctl_error *e);
 
 struct place_content {
     const struct buf *bytes;
     struct rights rights;
-    bool keeps_rights; /* of a file that exists */
-    bool is_new;       /* a file that exists is an error */
-    /* If the bytes were read from the old file: its status. It has to be there still, or they could
-     * get the rights of another file. */
+    bool keeps_rights; /* an existing file keeps its owner and mode */
+    bool is_new;       /* an existing file is an error */
+    /* The status of the old file, if the bytes were read from it. That file must still be in place,
+     * or the bytes could get the permissions of another file. */
     const struct stat *source;
     place_judge *judge; /* may be NULL */
     const void *arg;
 };
 
-/* Each of these is atomic, and durable when it returns. */
+/* Writes a file, and creates missing directories. Like the next two functions, this is atomic, and
+ * durable when it returns. */
 int place_write(const char *path, const struct place_content *content, struct ctl_error *e);
-/* Adds a suffix and the first free number to the name. A missing file is no error. */
+/* Renames a file by adding the suffix and the first free number. A missing file is no error. */
 int place_set_aside(const char *path, const char *suffix, struct ctl_error *e);
 int place_remove(const char *path, struct ctl_error *e);
-/* Makes the directory unless it exists. If it belongs to root, it gets the owner in `rights`. */
+/* Creates the directory unless it exists. If it belongs to root, it gets the given owner. */
 int place_make_dir(const char *path, struct rights rights, struct ctl_error *e);
 
 #endif

@@ -34,7 +34,7 @@ struct plan { /* the answer of the child */
     struct raft_membership after;
     struct numbers numbers;
     struct leased leased;
-    struct ctl_error refused; /* code 0: it can be done */
+    struct ctl_error refused; /* code 0: the recovery is possible */
 };
 
 /* ---- Arguments ---- */
@@ -49,10 +49,10 @@ static const struct survivor *listed(const struct asked *a, raft_id id)
     return NULL;
 }
 
-/* "3" or "3@10.0.0.3:7400" */
+/* Parses one item of --members, "3" or "3@10.0.0.3:7400", and adds it to the survivors. */
 static int add_member(struct asked *a, char *text, struct ctl_error *e)
 {
-    char *address = text + strspn(text, " "); /* "1, 3" */
+    char *address = text + strspn(text, " "); /* allows "1, 3" */
     const char *number = strsep(&address, "@");
     uint64_t id;
 
@@ -89,7 +89,8 @@ static int parse_members(const char *list, struct asked *a, struct ctl_error *e)
 
 /* ---- In the child: the plan ---- */
 
-/* Appends "1 (10.0.0.1:7400), 2 (10.0.0.2:7400)", and returns `out`. `except` may be NULL. */
+/* Appends the members that are not in `except`, as "1 (10.0.0.1:7400), 2 (10.0.0.2:7400)", and
+ * returns the text of `out`. `except` may be NULL. */
 static const char *put_members(const struct raft_membership *m,
                                const struct raft_membership *except, struct buf *out)
 {
@@ -135,7 +136,7 @@ static int check_data(const struct asked *a, const struct look *l, struct ctl_er
                     id, a->data_dir, l->found.membership_index);
 }
 
-/* Each node that is listed has to be a member, and this node has to be listed. */
+/* Fails unless each node of --members is a member that has joined, and this node is among them. */
 static int check_listed(const struct asked *a, const struct look *l, struct ctl_error *e)
 {
     for (const struct survivor *s = a->members; s < a->members + a->count; s++) {
@@ -164,7 +165,7 @@ static int check_listed(const struct asked *a, const struct look *l, struct ctl_
     return 0;
 }
 
-/* No two of the remaining members may have the same address. */
+/* Fails if two of the remaining members would have the same address. */
 static int check_addresses(struct plan *p)
 {
     const struct raft_membership *m = &p->after;
@@ -182,7 +183,8 @@ static int check_addresses(struct plan *p)
     return p->refused.code;
 }
 
-/* The members that are listed become the voters. The others get a tombstone. */
+/* Computes the new membership: the listed members become the voters, and the others get a
+ * tombstone. */
 static int make_plan(const struct asked *a, struct plan *p)
 {
     const struct raft_membership *before = &p->look.membership;
@@ -217,7 +219,8 @@ struct replay {
     struct ctl_error *error;
 };
 
-/* Applies the membership of the entry `m->index`. */
+/* Applies the membership entry `m->index` to the state, which forgets the members that it
+ * removes. */
 static void replay_membership(struct replay *r, const struct raft_membership *m)
 {
     for (uint32_t i = 0; i < m->tombstones_count; i++) {
@@ -270,7 +273,9 @@ static int entry_cb(void *arg, const struct raft_entry *entry)
     return 0;
 }
 
-/* No entry can raise the revision, so the other survivors get the state as a snapshot. */
+/* Replaces the log by a checkpoint of the recovered state, with the new membership, term and
+ * revision. No log entry can raise the revision, so the other survivors have to get the state as a
+ * snapshot. */
 static int write_snapshot(struct store_offline *o, const struct plan *p, struct replay *r)
 {
     replay_membership(r, &p->after);
@@ -291,7 +296,8 @@ static int write_snapshot(struct store_offline *o, const struct plan *p, struct 
     return code;
 }
 
-/* Without --force it only finds out whether the plan can be carried out. */
+/* Replays the whole log, chooses the new revision and term, and with --force writes the result.
+ * Without --force, it only finds out whether that is possible. */
 static int carry_out(struct store_offline *o, const struct asked *a, struct plan *p)
 {
     struct replay r = {.state = state_new(),
@@ -333,9 +339,10 @@ static int job(const void *arg, void *answer)
     return code;
 }
 
-/* ---- What it says ---- */
+/* ---- Output ---- */
 
-/* Line by line, because a note shows a line feed as '?'. */
+/* Prints the advice about leased keys. It prints each line separately, because ctl_note() shows a
+ * line feed as '?'. */
 static void note_advice(const struct ctl *ctl, const struct leased *leased)
 {
     struct buf advice = BUF_INIT;

@@ -16,12 +16,12 @@ struct asked {
 };
 
 struct outcome {
-    struct look look; /* the reason why it refuses */
+    struct look look; /* explains a refusal */
     raft_id id;
 };
 
-/* A store can be reset without --force if its node was removed, or if it is empty and not a
- * member. */
+/* Returns true if the store can be reset without --force: its node was removed, or it is empty and
+ * not a member. */
 static bool is_harmless(const struct look *l)
 {
     const struct store_found *f = &l->found;
@@ -29,7 +29,8 @@ static bool is_harmless(const struct look *l)
     return look_removed(l) || (!look_member(l) && f->term == 0 && f->last == 0);
 }
 
-/* A reset that was interrupted is not checked again, because it was allowed when it began. */
+/* Checks and resets the store, in the child process. An interrupted reset is not checked again,
+ * because it was allowed when it began. */
 static int job(const void *arg, void *answer)
 {
     const struct asked *a = arg;
@@ -102,8 +103,8 @@ static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_err
     return code;
 }
 
-/* Stops a raftd that was removed or is empty. With --force and no raftd to ask, the data may be a
- * member's, so its socket is left to the operator. */
+/* Stops the node's raftd if it was removed or is empty. With --force and no raftd to ask, the data
+ * may be a member's, so stopping the socket unit is left to the operator. */
 static int stop_node(const struct ctl *ctl, struct standstill *node, bool force,
                      struct ctl_error *e)
 {

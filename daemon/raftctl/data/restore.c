@@ -63,7 +63,7 @@ static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_
     return 0;
 }
 
-/* ---- What it begins with ---- */
+/* ---- The initial state ---- */
 
 static int fill_beginning(struct plan *p, const struct invocation *inv, struct ctl_error *e)
 {
@@ -138,7 +138,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
     return ctl_print_line(&out, e);
 }
 
-/* Files that root makes in a new directory belong to root. */
+/* Warns if the restored data directory belongs to root, as it does when root has created it. */
 static void note_owner(const struct ctl *ctl, const char *data_dir)
 {
     struct stat st;
@@ -151,8 +151,8 @@ static void note_owner(const struct ctl *ctl, const char *data_dir)
     }
 }
 
-/* A directory that exists keeps its owner, and so does one of --data-dir, which may be for any
- * use. */
+/* Creates the configured data directory for raftd's user. A directory that exists keeps its owner,
+ * and that of --data-dir is left alone, because it may be for any use. */
 static int make_for_raftd(const char *data_dir, const struct invocation *inv, struct ctl_error *e)
 {
     if (inv->set[OPT_DATA_DIR] || access(data_dir, F_OK) == 0) {
@@ -177,7 +177,8 @@ static int make_store(const struct plan *p, const struct invocation *inv, struct
     return code;
 }
 
-/* Another directory than the node's may be a trial of the backup, unless it is given an address. */
+/* Fails if the members of an existing cluster still dial the restored node. A directory other than
+ * the node's may be only a test of the backup, so it is checked only with --address. */
 static int check_callers(const struct ctl *ctl, const struct invocation *inv,
                          const struct target *target, const char *address, struct ctl_error *e)
 {

@@ -18,7 +18,8 @@
 #define STEM "raftd-unfinished"
 #define ANY_TIME "raftd-????????T??????Z"
 
-/* The files whose names match, in the order of their names, which is that of their times. */
+/* Returns the files of the directory that match the pattern, sorted by name and therefore by
+ * time. */
 static glob_t find(const struct series *s, const char *pattern)
 {
     struct buf whole = BUF_INIT;
@@ -96,7 +97,7 @@ static const char *name_of_new(const struct series *s)
     return base_of((const char *)s->file.data);
 }
 
-/* The backups of the cluster that the new one is of. */
+/* Returns all backups of the same cluster as the new backup. */
 static glob_t find_alike(const struct series *s)
 {
     struct buf pattern = BUF_INIT;
@@ -107,8 +108,8 @@ static glob_t find_alike(const struct series *s)
     return all;
 }
 
-/* The number of backups that are older than the new one. A backup with a later date may be the last
- * good one, or a remnant of a wrong clock. So it stays, and does not take the place of another. */
+/* Returns the number of backups that are older than the new one. A backup with a later date may be
+ * the last good one, or a remnant of a wrong clock, so it stays and is not counted. */
 static size_t count_older(const struct series *s, const glob_t *all)
 {
     size_t count = all->gl_pathc;
@@ -132,13 +133,13 @@ static bool is_intact(const char *path)
 }
 
 struct quota {
-    uint64_t places; /* for older backups */
-    uint64_t intact; /* so many of these places go to the newest intact ones first */
+    uint64_t places; /* how many older backups to keep */
+    uint64_t intact; /* how many of those are chosen from the newest intact ones first */
 };
 
-/* Removes the older backups that get no place. Places that are left go to the newest ones, because
- * a backup may fail its verification by a fault of this raftctl. Returns NULL, or the path that
- * cannot be removed, with errno. */
+/* Removes the older backups beyond those that are to be kept. After the intact ones, the newest
+ * others are kept, because a verification may fail by a fault of this raftctl. Returns NULL, or the
+ * path that cannot be removed, with errno. */
 static const char *remove_older(const struct series *s, const glob_t *all, struct quota quota,
                                 uint64_t *removed)
 {
@@ -170,7 +171,8 @@ static const char *remove_older(const struct series *s, const glob_t *all, struc
     return failed;
 }
 
-/* A verification reads the whole file, so an ordinary run looks for only one intact backup. */
+/* Removes the surplus backups after a new one is written. It searches for only one intact older
+ * backup, because a verification reads the whole file. */
 int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
 {
     glob_t all = find_alike(s);
@@ -194,7 +196,8 @@ int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct
     return code;
 }
 
-/* Some file systems free the space of a file only at a sync. */
+/* Removes old backups and then syncs the file system, because some file systems free a file's space
+ * only at a sync. */
 int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
 {
     const uint64_t places = keep > 1 ? keep - 1 : 1;

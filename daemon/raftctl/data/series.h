@@ -17,16 +17,16 @@ struct series {
     struct buf file;  /* the path of the new backup */
 };
 
-/* Makes the directory if it is missing, and removes what a killed backup left. After an error there
- * is nothing to close. */
+/* Opens and locks a directory of backups. Creates it if it is missing, and removes what a killed
+ * backup left. After an error there is nothing to close. */
 int series_open(struct series *s, const char *path, struct ctl_error *e);
-/* The path for a backup of this cluster that is made now. The series owns it. */
+/* Returns the path for a backup of this cluster that is made now. The series owns the string. */
 const char *series_name(struct series *s, const struct uuid *cluster);
-/* Removes all backups of that cluster but the new one and the `keep` - 1 newest others. The
- * newest intact one among the others gets the first of these places. */
+/* Removes all backups of the new backup's cluster, except for the new one and `keep` - 1 older
+ * ones. The newest intact backup is kept first, and then the newest others. */
 int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e);
-/* Makes room for that backup before it is written. It leaves `keep` - 1 backups, but at least one.
- * Corrupt ones are removed first. */
+/* Removes old backups to free space before the new one is written. It leaves `keep` - 1 backups,
+ * but at least one. Corrupt backups are removed first. */
 int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e);
 void series_close(struct series *s);
 

@@ -9,7 +9,7 @@
 
 enum { SYSTEMCTL_MS = 30000 };
 
-/* `output` may be NULL. */
+/* Runs systemctl for a unit, and returns true if it succeeds. `output` may be NULL. */
 static bool systemctl(const char *verb, const char *option, const char *unit, struct buf *output)
 {
     const char *const argv[] = {"systemctl", "--no-ask-password", verb, option, unit, NULL};

@@ -10,17 +10,19 @@
 
 enum raftd_unit_state {
     RAFTD_UNIT_DOWN,
-    RAFTD_UNIT_CHANGING, /* it starts or stops */
-    RAFTD_UNIT_UP,       /* or it has failed, and systemd will start it again */
-    RAFTD_UNIT_WAITING,  /* for this process, which is its ExecStartPre=, say */
+    RAFTD_UNIT_CHANGING, /* the unit starts or stops */
+    RAFTD_UNIT_UP,       /* also if it has failed, and systemd will start it again */
+    RAFTD_UNIT_WAITING,  /* the unit waits for this process, for example as its ExecStartPre= */
 };
 
-/* Does systemd run raftd with this configuration? */
+/* Returns true if this is the configuration with which systemd runs raftd. */
 bool service_has_config(const char *path);
 enum raftd_unit_state service_state(void);
 
-/* While the socket is active, each client of the [api] port starts raftd. */
+/* Returns true if raftd's socket unit is active, so that any client of the [api] port would start
+ * raftd. */
 bool service_has_socket(void);
-bool service_set_socket(bool is_active); /* false: systemctl has failed */
+/* Starts or stops raftd's socket unit. Returns false if systemctl fails. */
+bool service_set_socket(bool is_active);
 
 #endif

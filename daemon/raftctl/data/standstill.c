@@ -13,7 +13,7 @@
 
 enum { POLL_MS = 10 };
 
-/* ---- Looking ---- */
+/* ---- Inspecting ---- */
 
 static pid_t process_of(const struct client *client)
 {
@@ -62,7 +62,8 @@ struct raftd_seen standstill_look(const struct ctl *ctl, const char *socket)
     return seen;
 }
 
-/* A configuration without a socket of its own shares the default one with another node. */
+/* Returns the state of the node's own raftd. A raftd with another id counts as none, because a
+ * configuration without a socket of its own shares the default socket with another node. */
 static struct raftd_seen look_at_own(const struct ctl *ctl, const struct standstill *s)
 {
     const struct raftd_seen seen = standstill_look(ctl, s->socket);
@@ -105,14 +106,15 @@ int standstill_check(const struct ctl *ctl, const struct standstill *s, struct c
 
 /* ---- Stopping ---- */
 
-/* The end of process 1 would end its container, and this command with it. */
+/* Returns true if the command may stop this raftd, because it is idle or removed. Process 1 is
+ * never stopped, because that would end its container, and this command with it. */
 static bool may_stop(const struct standstill *s, struct raftd_seen seen)
 {
     return seen.pid > 1 && ((seen.kind == RAFTD_IDLE && s->stops_idle) ||
                             (seen.kind == RAFTD_REMOVED && s->stops_removed));
 }
 
-/* Waits for the end of a start or a stop. */
+/* Waits until raftd's service has finished starting or stopping. */
 static void await_service(const struct standstill *s, mono_ms deadline)
 {
     while (s->is_service && service_state() == RAFTD_UNIT_CHANGING &&
@@ -129,7 +131,8 @@ static bool has_ended(const struct ctl *ctl, const struct standstill *s)
            (!s->is_service || service_state() == RAFTD_UNIT_DOWN);
 }
 
-/* Not by systemctl: the signal goes to the very process that has said that it does no work. */
+/* Stops raftd with SIGTERM, and waits for its end. It does not use systemctl, so that the signal
+ * reaches exactly the process that has said that it does no work. */
 static void stop_raftd(const struct ctl *ctl, const struct standstill *s, struct raftd_seen seen,
                        mono_ms deadline)
 {

@@ -1,8 +1,8 @@
-/* standstill.h - no raftd runs for a node, and none is about to start, while a command works on its
- * data.
+/* standstill.h - ensures that no raftd runs for a node, and that none is about to start, while a
+ * command works on its data.
  *
- * The lock in the data directory does not show that. It moves with the directory, and it does not
- * keep systemd from starting raftd between two steps.
+ * The lock in the data directory is not enough: it moves with the directory, and it does not keep
+ * systemd from starting raftd between two steps.
  *
  * Threads: one. Errors: 0, or a negative code and the error. */
 #ifndef RAFTD_RAFTCTL_DATA_STANDSTILL_H
@@ -16,8 +16,8 @@
 enum raftd_kind {
     RAFTD_NONE,
     RAFTD_SILENT,
-    RAFTD_IDLE,  /* it only waits to be added */
-    RAFTD_EMPTY, /* it has no term yet, but forms or joins a cluster */
+    RAFTD_IDLE,  /* only waits to be added to a cluster */
+    RAFTD_EMPTY, /* has no term yet, but forms or joins a cluster */
     RAFTD_MEMBER,
     RAFTD_REMOVED,
 };
@@ -28,7 +28,8 @@ struct raftd_seen {
     pid_t pid;                 /* 0: unknown, as for a process in another namespace */
 };
 
-/* Asks the raftd that listens on this admin socket. */
+/* Returns the state of the raftd that listens on this admin socket, or RAFTD_NONE if there is
+ * none. */
 struct raftd_seen standstill_look(const struct ctl *ctl, const char *socket);
 
 struct standstill {
@@ -39,12 +40,13 @@ struct standstill {
     bool has_stopped_socket;
 };
 
-/* Refuses if the node's raftd runs, or can be started. Changes nothing. */
+/* Fails if the node's raftd runs, or systemd could start it. Changes nothing. */
 int standstill_check(const struct ctl *ctl, const struct standstill *s, struct ctl_error *e);
 
-/* The same, but first stops a raftd that does no work, and the socket that could start one. */
+/* Stops a raftd that does no work, and the socket unit that could start one. Then it fails if the
+ * node's raftd still runs or could start. */
 int standstill_begin(const struct ctl *ctl, struct standstill *s, struct ctl_error *e);
-/* Starts that socket again. Call it also after an error. */
+/* Restarts the socket unit that standstill_begin() has stopped. Call it also after an error. */
 void standstill_end(struct standstill *s);
 
 #endif

@@ -7,7 +7,8 @@
 #include "raftctl/data/place.h"
 #include "raftctl/data/service.h"
 
-/* With another socket, all other commands go to another node than that of the default file. */
+/* Returns true if the user has chosen the socket of another node than that of the default
+ * configuration, so that all other commands would go to that other node. */
 static bool means_other_node(const struct ctl *ctl, const struct invocation *inv,
                              const struct config *c)
 {

@@ -10,18 +10,19 @@ struct target {
     const char *data_dir; /* points into the command line, or into `config` */
     bool has_config;      /* not with --data-dir alone, which needs no configuration */
     struct config config;
-    /* It is the data directory of `config`, and not a copy. With --data-dir alone, `config` then is
-     * the default configuration. */
+    /* `data_dir` is the data directory of `config`, and not a copy. With --data-dir alone, `config`
+     * is then the default configuration. */
     bool is_of_node;
-    struct standstill node; /* if it is */
+    struct standstill node; /* valid if `is_of_node` */
 };
 
-/* Takes --data-dir, or else the directory of the configuration, which a note names. 0, or a negative
- * code and the error. */
+/* Chooses the data directory: that of --data-dir, or else the configured one, which it prints.
+ * Returns 0, or a negative code and the error. */
 int target_find(const struct ctl *ctl, const struct invocation *inv, struct target *out,
                 struct ctl_error *e);
 
-/* The same, but refuses the directory of a node whose raftd runs, or can be started. */
+/* Chooses the data directory like target_find(), but fails if its node's raftd runs or could be
+ * started. */
 int target_find_unused(const struct ctl *ctl, const struct invocation *inv, struct target *out,
                        struct ctl_error *e);
 
