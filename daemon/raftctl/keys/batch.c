@@ -53,7 +53,8 @@ static int parse(const struct command *commands, const struct words *words, stru
     return 0;
 }
 
-/* Is this text a valid command? With `all_args`, it must also have its optional arguments. */
+/* Returns true if the text is a valid command for a batch. With `all_args`, it must also have its
+ * optional arguments. */
 static bool is_command(const struct command *commands, const char *text, size_t size, bool all_args)
 {
     struct words words = {0};
@@ -68,7 +69,8 @@ static bool is_command(const struct command *commands, const char *text, size_t 
     return valid;
 }
 
-/* A second command on the line must not be lost as a comment. */
+/* Returns true if the text after a ';' begins with a valid command, which must not be dropped as a
+ * comment. */
 static bool begins_command(const struct command *commands, const char *text, size_t size)
 {
     const char *end = memchr(text, ';', size);
@@ -77,8 +79,9 @@ static bool begins_command(const struct command *commands, const char *text, siz
            (end && is_command(commands, text, (size_t)(end - text), false));
 }
 
-/* Keys and values may begin with ';'. So it begins a comment only if the line is invalid with that
- * comment and valid without it. In place of an optional argument it also needs a blank after it. */
+/* Returns the length of the line without a trailing ';' comment. Keys and values may begin with
+ * ';', so it begins a comment only if the line is invalid with that comment and valid without it.
+ * In place of an optional argument, it also needs a blank after it. */
 static size_t size_without_comment(const struct command *commands, const char *text, size_t size)
 {
     if (size == 0 || !memchr(text, ';', size) || is_command(commands, text, size, false)) {
@@ -104,7 +107,8 @@ struct batch {
     bool failed; /* one or more lines failed */
 };
 
-/* Print an answer. It is also the callback of the pipeline. */
+/* Prints the answer to one line, and records a failure. This is also the callback of the
+ * pipeline. */
 static int print(void *arg, int code, struct buf *text, struct ctl_error *e)
 {
     struct batch *b = arg;
@@ -113,7 +117,7 @@ static int print(void *arg, int code, struct buf *text, struct ctl_error *e)
     return ctl_write_line(text, e);
 }
 
-/* Print the error of a line, after the answers to all earlier lines. */
+/* Prints the error of a line, after the answers to all earlier lines. */
 static int refuse(struct batch *b, struct ctl_error *why, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
@@ -141,7 +145,8 @@ static int execute(struct batch *b, const struct invocation *inv, struct ctl_err
     return code;
 }
 
-/* Run one command. 0; or a negative code: standard output cannot be written. */
+/* Runs one command of the batch. Returns 0, or a negative code if standard output cannot be
+ * written. */
 static int run_words(struct batch *b, const struct words *words, struct ctl_error *e)
 {
     struct invocation inv;
@@ -180,7 +185,7 @@ static int run_line(struct batch *b, const struct text_line *line, struct ctl_er
         (void)ctl_fail(&why, -RD_EINVALID, "%s", split_why);
         return refuse(b, &why, e);
     }
-    int code = words.count ? run_words(b, &words, e) : 0; /* 0: blank, or a comment */
+    int code = words.count ? run_words(b, &words, e) : 0; /* no words: a blank line or a comment */
     words_done(&words);
     return code;
 }

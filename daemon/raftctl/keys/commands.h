@@ -1,14 +1,15 @@
-/* commands.h - the commands for keys that share nothing with other files. Threads: one. */
+/* commands.h - the commands for keys that have no header of their own. Threads: one. */
 #ifndef RAFTD_RAFTCTL_KEYS_COMMANDS_H
 #define RAFTD_RAFTCTL_KEYS_COMMANDS_H
 
 #include "client/command.h"
 
-/* Reads commands from standard input, one a line. Prints a line of JSON for each, in their
- * order. */
+/* Runs `batch`: reads one command per line from standard input, and prints a line of JSON for each,
+ * in the same order. */
 run_fn batch_run;
 extern const char batch_details[];
-/* Stores the keys of a file: the text of key_text.h, or the JSON of key_json.h. */
+/* Runs `import`: stores the keys of a file, which has the text of key_text.h or the JSON of
+ * key_json.h. */
 run_fn import_run;
 extern const char import_details[];
 run_fn watch_key_run;

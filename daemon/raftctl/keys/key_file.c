@@ -18,8 +18,8 @@
 #include "raftctl/keys/leases.h"
 
 enum {
-    SMALL_SIZE = 64 << 20, /* of an input that may be read without a look at the quota */
-    JSON_TIMES = 6,        /* \u0001 makes JSON so much larger than its keys and values */
+    SMALL_SIZE = 64 << 20, /* an input up to this size is read without checking the quota */
+    JSON_TIMES = 6,        /* \u0001 makes JSON this many times larger than its keys and values */
     /* The largest key and value with an escape for each byte, and some blanks. */
     LINE_SIZE_MAX = JSON_TIMES * (STATE_KEY_MAX + STATE_VALUE_MAX),
 };
@@ -28,9 +28,9 @@ struct lines {
     struct ctl *ctl;
     const char *name; /* of the input */
     struct key_list *list;
-    uint64_t check_at; /* the size of the list at which check_list() looks again */
+    uint64_t check_at; /* the size of the list at which check_list() checks again */
     struct buf key, value;
-    struct buf lease; /* that the last comment has named */
+    struct buf lease; /* the lease that the last comment has named */
     struct text_reader reader;
     uint64_t open_export; /* the first line of an export whose end has not come yet; 0: none */
     bool is_past_titles;  /* a key or the head of an export has come, so no title row can follow */
@@ -50,7 +50,7 @@ int quota_ask(struct ctl *ctl, struct quota *out, struct ctl_error *e)
     return code;
 }
 
-/* Refuses a size above `times` the quota, or above `times` the state if that is larger. */
+/* Fails if `size` exceeds `times` the quota, or `times` the size of the state if that is larger. */
 static int check_size(const struct lines *l, uint64_t size, uint64_t times, struct ctl_error *e)
 {
     struct quota quota;
@@ -70,7 +70,8 @@ static int check_size(const struct lines *l, uint64_t size, uint64_t times, stru
                           l->name, quota.max);
 }
 
-/* A key that is repeated counts once. The steps grow, because each sorts the list. */
+/* Fails if the keys that have been read so far exceed the quota. A repeated key counts once. The
+ * checks become rarer as the list grows, because each one sorts it. */
 static int check_list(struct lines *l, struct ctl_error *e)
 {
     if (l->list->size <= max_u64(SMALL_SIZE, l->check_at)) {
@@ -110,7 +111,8 @@ static int read_comment(struct lines *l, const char *text, size_t size, struct c
     return 0;
 }
 
-/* Refuses the parts of a spreadsheet that would be stored as a key, or as a part of a value. */
+/* Fails on a spreadsheet's title row or third column, which would be stored as a key or as a part
+ * of a value. */
 static int check_columns(struct lines *l, const char *text, size_t size, struct ctl_error *e)
 {
     if (!l->is_past_titles && key_text_is_title(&l->key, &l->value)) {
@@ -140,7 +142,8 @@ static int refuse_long_line(struct lines *l, uint64_t number, struct ctl_error *
     return key_list_refuse(l->list, number, e);
 }
 
-/* Text has no control characters but blanks, in whatever encoding. UTF-16 also has NUL bytes. */
+/* Returns true if the input has control characters other than white space, which text has in no
+ * encoding. NUL bytes are ignored, because UTF-16 has them. */
 static bool is_binary(const struct buf *in)
 {
     for (size_t i = 0; i < in->size; i++) {
@@ -189,7 +192,7 @@ static int read_line(struct lines *l, const struct text_line *line, struct ctl_e
     if (check_columns(l, text, size, e)) {
         return e->code;
     }
-    /* Without its lease, it would block an election of etcd for ever. */
+    /* Without its lease, the key of a lock candidate would block an election of etcd for ever. */
     if (lease_is_contestant(l->key.data, l->key.size, buf_str(&l->lease))) {
         key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
         return 0;
@@ -198,7 +201,8 @@ static int read_line(struct lines *l, const struct text_line *line, struct ctl_e
     return code ? code : check_list(l, e);
 }
 
-/* Takes the lines out of `in`. One without its end stays there if the rest may still follow. */
+/* Parses the lines in `in`, and removes them. An incomplete last line stays there if its rest may
+ * still follow. */
 static int read_lines(struct lines *l, struct buf *in, struct ctl_error *e)
 {
     struct text_line line;
@@ -211,7 +215,8 @@ static int read_lines(struct lines *l, struct buf *in, struct ctl_error *e)
     return code;
 }
 
-/* One line of JSON can have all keys. But none of its strings is longer than a line of text. */
+/* Fails if the JSON that has been read so far is binary or too large. One line of JSON can hold all
+ * keys, but none of its strings may be longer than a line of the text format. */
 static int check_json(struct lines *l, struct buf *in, struct ctl_error *e)
 {
     const char *text = buf_str(in);
@@ -231,7 +236,7 @@ static int check_json(struct lines *l, struct buf *in, struct ctl_error *e)
     return refuse_long_line(l, number, e);
 }
 
-/* 0, or -errno. The file takes the place of standard input. */
+/* Opens a file in place of standard input. Returns 0 or -errno. */
 static int open_as_input(const char *path)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -249,7 +254,8 @@ static int fail_reading(const char *name, int code, struct ctl_error *e)
                     err_text(code));
 }
 
-/* Reads on until the input has more than `size` bytes. 1: it has; 0: it has ended; or an error. */
+/* Reads until `in` has more than `size` bytes. Returns 1 if it has, 0 if the input has ended, or a
+ * negative code. */
 static int read_text(const char *name, uint64_t size, struct buf *in, struct ctl_error *e)
 {
     const int code = ctl_read(in, size + 1);
@@ -257,8 +263,8 @@ static int read_text(const char *name, uint64_t size, struct buf *in, struct ctl
     return code < 0 ? fail_reading(name, code, e) : code;
 }
 
-/* Reads the input in steps, and takes the whole lines of a text out of `in` after each. So only the
- * keys need memory. What may be JSON stays in `in`. */
+/* Reads the input in chunks, and parses the complete lines of a text after each chunk, so that only
+ * the keys need memory. Input that may be JSON stays in `in`. */
 static int read_steps(struct lines *l, struct buf *in, struct ctl_error *e)
 {
     int more;
@@ -274,8 +280,9 @@ static int read_steps(struct lines *l, struct buf *in, struct ctl_error *e)
     return more;
 }
 
-/* If an export ends within a line, the cut is the cause of any error in that line. So that line is
- * read only after all whole lines. */
+/* Parses the remaining lines at the end of a text. An unterminated last line is parsed after all
+ * others, because if an export was cut there, the cut is the real cause of any error in that
+ * line. */
 static int read_last_lines(struct lines *l, struct buf *in, struct ctl_error *e)
 {
     if (read_lines(l, in, e)) {
@@ -286,7 +293,8 @@ static int read_last_lines(struct lines *l, struct buf *in, struct ctl_error *e)
     return l->open_export ? refuse_incomplete(l, e) : code;
 }
 
-/* Takes what is left at the end of the input. */
+/* Parses what is left in `in` at the end of the input: the last lines of a text, or the whole
+ * JSON. */
 static int read_rest(struct lines *l, struct buf *in, struct ctl_error *e)
 {
     const char *text = buf_str(in);

@@ -9,11 +9,13 @@ struct quota {
     uint64_t max, used; /* in bytes */
 };
 
-/* 0, or a negative code and the error. */
+/* Reads the size limit and the present size of the state from raftd. Returns 0, or a negative code
+ * and the error. */
 int quota_ask(struct ctl *ctl, struct quota *out, struct ctl_error *e);
 
-/* Adds the keys to `out`. `path` is NULL for standard input. A large input is compared with the
- * quota while it is read. 0, or a negative code and the error. */
+/* Reads the input of `import`, and adds its keys to `out`. `path` is NULL for standard input. A
+ * large input is compared with the quota while it is read. Returns 0, or a negative code and the
+ * error. */
 int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struct ctl_error *e);
 
 #endif

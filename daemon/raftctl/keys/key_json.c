@@ -18,12 +18,12 @@ struct reader {
     struct ctl_error *error;
     struct buf key, value;
     uint64_t line; /* on which the document begins */
-    uint64_t keys; /* that were read */
+    uint64_t keys; /* the number of keys read */
     json_t *cut;   /* the last list, if it has more keys than it shows; owned */
     uint64_t cut_line;
     uint64_t doubt_line; /* of the first key outside a list that may be etcd's; 0: none */
-    uint64_t guess_line; /* the same, if the order of its fields is that of raftd */
-    bool has_plain;      /* a key outside a list cannot be etcd's */
+    uint64_t guess_line; /* the same, for a key whose fields are in raftd's order */
+    bool has_plain;      /* some key outside a list cannot be etcd's */
 };
 
 static int refuse(struct reader *r, uint64_t line, const char *what, const char *advice)
@@ -34,7 +34,7 @@ static int refuse(struct reader *r, uint64_t line, const char *what, const char 
     return -RD_EINVALID;
 }
 
-/* The same for a file that may be meant so. */
+/* Rejects input that is suspicious but may be intended. With --force, it only warns. */
 static int refuse_unforced(struct reader *r, uint64_t line, const char *what, const char *advice)
 {
     if (!r->list->force) {
@@ -46,7 +46,7 @@ static int refuse_unforced(struct reader *r, uint64_t line, const char *what, co
 
 /* ---- Fields ---- */
 
-/* NULL also for null. */
+/* Returns a field of the object, or NULL if it is absent or null. */
 static const json_t *field(const json_t *object, const char *name)
 {
     const json_t *value = json_object_get(object, name);
@@ -54,7 +54,7 @@ static const json_t *field(const json_t *object, const char *name)
     return json_is_null(value) ? NULL : value;
 }
 
-/* The gateway puts its numbers in quotes. */
+/* Returns a numeric field, also if it is in quotes, as etcd's gateway writes numbers. */
 static double number(const json_t *object, const char *name)
 {
     const char *text = answer_text(object, name);
@@ -62,7 +62,8 @@ static double number(const json_t *object, const char *name)
     return text ? strtod(text, NULL) : json_number_value(field(object, name));
 }
 
-/* raftd writes a lease as a hexadecimal text, and etcd as a number. */
+/* Returns true if the key has a lease, which raftd writes as a hexadecimal string, and etcd as a
+ * number. */
 static bool has_lease(const json_t *kv)
 {
     const char *text = answer_text(kv, "lease");
@@ -70,7 +71,8 @@ static bool has_lease(const json_t *kv)
     return text ? text[strspn(text, "0")] != 0 : number(kv, "lease") != 0;
 }
 
-/* etcd leaves an empty value out, and always pads. So most plain texts are refused. */
+/* Appends the base64-decoded field, and returns false if it is not padded base64. etcd always pads,
+ * so most plain texts fail. A missing field is accepted, because etcd omits an empty value. */
 static bool decode(const json_t *kv, const char *name, struct buf *out)
 {
     const json_t *text = field(kv, name);
@@ -112,7 +114,8 @@ static int take_key(struct reader *r, const json_t *kv, bool is_etcd)
     return key_list_add(r->list, &r->key, &r->value, r->keys, r->error);
 }
 
-/* raftd writes the value before the revisions, and etcd after them. */
+/* Returns true if the key's fields are in raftd's order. raftd writes the value before the
+ * revisions, and etcd after them. */
 static bool has_order_of_raftd(json_t *kv)
 {
     void *second = json_object_iter_next(kv, json_object_iter(kv));
@@ -128,8 +131,9 @@ static int refuse_single(struct reader *r)
                   "Keep the header of etcdctl's output, as in jq '.kvs |= map(...)'");
 }
 
-/* Without its list, a key of etcd has the same fields as one of raftd. Only etcd leaves a value
- * out. */
+/* Adds a key that is not in a list, and records whether it could be etcd's base64. Without its
+ * list, a key of etcd has the same fields as a key of raftd, except that only etcd omits a
+ * value. */
 static int take_single(struct reader *r, json_t *kv)
 {
     if (!read_as_etcd(r, kv)) {
@@ -147,8 +151,8 @@ static int take_single(struct reader *r, json_t *kv)
 
 /* ---- Lists ---- */
 
-/* Is it the next page of the list that was cut? A page of etcd counts the keys up to the end of the
- * range, and may begin with the last key of the page before. */
+/* Returns true if `list` is the next page of the truncated list `cut`. A page of etcd counts the
+ * keys up to the end of the range, and may begin with the last key of the previous page. */
 static bool continues(const json_t *cut, const json_t *list)
 {
     const json_t *first = json_array_get(field(list, "kvs"), 0);
@@ -161,7 +165,8 @@ static bool continues(const json_t *cut, const json_t *list)
            json_equal(field(cut, "next_base64"), field(first, "key_base64"));
 }
 
-/* `next` is the list that follows; NULL: none does. */
+/* Fails if the previous list was truncated and `next` does not continue it. `next` is NULL at the
+ * end of the input. */
 static int check_cut(struct reader *r, const json_t *next)
 {
     const bool is_whole = !r->cut || (next && continues(r->cut, next));
@@ -176,7 +181,8 @@ static int check_cut(struct reader *r, const json_t *next)
                                       "--force");
 }
 
-/* etcd's answer to --keys-only is the same as if all values were empty. */
+/* Returns true if the list has a permanent key but no value at all. etcd's answer to --keys-only is
+ * like that, and so is a list whose values are all empty. */
 static bool lacks_values(const json_t *kvs)
 {
     bool has_permanent = false;
@@ -215,7 +221,8 @@ static int take_list(struct reader *r, json_t *list)
     return code;
 }
 
-/* etcd leaves an empty "kvs" out. Its answers to other requests have other fields. */
+/* Returns true if the object is a list of keys from raftd or etcd. etcd omits an empty "kvs", but
+ * its answers to other requests have other fields. */
 static bool is_list(const json_t *object)
 {
     static const char *const names[] = {"header", "kvs", "count", "more"};
@@ -258,8 +265,8 @@ static int take_document(struct reader *r, json_t *document)
     return code;
 }
 
-/* The rest of the text, for jansson. It is given in single bytes, so `at` ends behind the
- * document. jansson's own position would overflow at 2 GiB. */
+/* The unread text. jansson gets it in single bytes, so that `at` ends just behind the document.
+ * jansson's own position would overflow at 2 GiB. */
 struct rest {
     const char *at, *end;
     uint64_t line;
@@ -278,8 +285,8 @@ static size_t next_byte(void *out, size_t size, void *arg)
     return 1;
 }
 
-/* Each document may come from a file of its own, and so may have a BOM before it. Returns false if
- * the text has ended. */
+/* Skips white space and byte order marks, since each document may come from a file of its own.
+ * Returns false if the text has ended. */
 static bool skip_blanks(struct rest *rest)
 {
     for (;;) {
@@ -295,7 +302,8 @@ static bool skip_blanks(struct rest *rest)
     }
 }
 
-/* etcd's ids need all 64 bits, which jansson's integers do not have. */
+/* Parses the next JSON document. Integers are read as reals, because etcd's ids need all 64 bits,
+ * which jansson's integers lack. */
 static json_t *parse(struct rest *rest, json_error_t *why)
 {
     return json_load_callback(next_byte, rest,
@@ -356,8 +364,8 @@ bool key_json_may_be(const char *text, size_t size)
     return !skip_blanks(&rest) || *rest.at == '{' || *rest.at == '[';
 }
 
-/* A line of text has a tab after its key. If JSON has one in its first line, it is inside the
- * document, or behind a list of keys. */
+/* Distinguishes JSON from text by the first tab in the first line. In a text, that tab follows the
+ * key. In JSON, it is inside the document, or behind a list of keys. */
 bool key_json_is(const char *text, size_t size)
 {
     struct rest rest = {text, text + size, 1};

@@ -12,13 +12,15 @@
 
 #include "raftctl/keys/key_list.h"
 
-/* Can JSON begin with this text? */
+/* Returns true if the text could be the beginning of JSON with keys. */
 bool key_json_may_be(const char *text, size_t size);
 
-/* Is it meant as JSON? A key in the format of key_text.h may begin with { or [, too. */
+/* Returns true if the input is meant as JSON, and not as the text of key_text.h, whose first key
+ * may also begin with { or [. */
 bool key_json_is(const char *text, size_t size);
 
-/* 0, or a negative code and the error. */
+/* Parses JSON documents, and adds their keys to `out`. Returns 0, or a negative code and the
+ * error. */
 int key_json_read(const char *text, size_t size, struct key_list *out, struct ctl_error *e);
 
 #endif

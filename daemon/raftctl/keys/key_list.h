@@ -9,8 +9,8 @@
 struct key_item {
     struct blob *key, *value;
     uint64_t place;    /* its line; in JSON, its number among the keys */
-    uint64_t times;    /* that the file has this key; 0: nothing more is to be done for it */
-    uint64_t revision; /* at which the key was last changed; 0: it is absent */
+    uint64_t times;    /* how often the file has this key; 0: the item is finished */
+    uint64_t revision; /* of the key's last change in the cluster; 0: the key is absent */
 };
 
 struct key_list {
@@ -21,17 +21,20 @@ struct key_list {
     uint64_t size;           /* of the items, as the quota counts it */
     uint64_t unfit;          /* keys that were left out because of `force` */
     uint64_t leased;         /* keys that were left out because of a lease */
-    struct buf leased_names; /* the first of those, for a note */
+    struct buf leased_names; /* the first of their names, for a message */
 };
 
-/* Adds a copy, if raftd can store it. 0, or a negative code and the error. */
+/* Adds a copy of the key and the value, if raftd can store them. Returns 0, or a negative code and
+ * the error. */
 int key_list_add(struct key_list *l, const struct buf *key, const struct buf *value, uint64_t place,
                  struct ctl_error *e);
-/* `e` says why a key cannot be stored. With `force`, that is only a warning, and the result is 0. */
+/* Rejects a key for the reason in `e`, and returns that code. With `force`, it only warns and
+ * returns 0. */
 int key_list_refuse(struct key_list *l, uint64_t place, struct ctl_error *e);
 void key_list_skip_leased(struct key_list *l, const void *key, size_t key_size, uint64_t times);
 
-/* Puts "line 3: " before the message, or in JSON "key 'a/b': ". Returns e->code. */
+/* Prefixes the error's message with the item's location: "line 3: ", or in JSON "key 'a/b': ".
+ * Returns e->code. */
 int key_list_blame(const struct key_list *l, const struct key_item *item, struct ctl_error *e);
 
 /* Keeps only the last item of each key. */

@@ -20,7 +20,8 @@ static const char lease_comment[] = "# lease ";
 
 /* ---- Writing ---- */
 
-/* Escape the first and last character if they would be read as something else. */
+/* Appends a key or a value with escapes. It also escapes a trailing blank, and with `escape_first`
+ * the first character, which would otherwise be misread. */
 static void put_text(const struct buf *text, bool escape_first, struct buf *out)
 {
     const uint8_t *data = text->data;
@@ -76,7 +77,8 @@ static struct piece trim(const char *at, const char *end)
     return (struct piece){at, end};
 }
 
-/* Read what follows a backslash. Returns the bytes read, 0 if it has no meaning. */
+/* Decodes the escape after a backslash, and appends its byte. Returns the number of bytes read, or
+ * 0 if the escape is invalid. */
 static size_t read_escape(const char *at, size_t left, struct buf *out)
 {
     static const char plain[][2] = {{'n', '\n'}, {'t', '\t'}, {'\\', '\\'}};
@@ -95,7 +97,8 @@ static size_t read_escape(const char *at, size_t left, struct buf *out)
     return 3;
 }
 
-/* Is it quoted as spreadsheets do it: "say ""hi"""? There each quote inside is doubled. */
+/* Returns true if the text is quoted as in a spreadsheet, with each inner quote doubled: "say
+ * ""hi""". */
 static bool is_quoted(struct piece text)
 {
     const char *last = text.end - 1;
@@ -166,7 +169,7 @@ bool key_text_has_more_columns(const char *line, size_t size)
     return !is_quoted(value) && memchr(value.at, '\t', (size_t)(value.end - value.at));
 }
 
-/* Only the first column of the text counts. */
+/* Returns true if the first column of the text is one of `words`, ignoring case. */
 static bool is_one_of(const struct buf *text, const char *const *words)
 {
     const uint8_t *tab = text->size ? memchr(text->data, '\t', text->size) : NULL;

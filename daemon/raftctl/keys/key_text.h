@@ -13,18 +13,19 @@
 extern const char key_text_head[];
 #define KEY_TEXT_END "# the end of the export"
 
-/* Append the line, with its newline. */
+/* Appends the line for a key and its value, with its newline. */
 void key_text_put(const struct buf *key, const struct buf *value, struct buf *out);
-/* Append the comment that names the lease of the next key. NULL: nothing is appended. */
+/* Appends the comment that names the lease of the next key. Does nothing if `lease` is NULL. */
 void key_text_put_lease(const char *lease, struct buf *out);
 
-/* Read a line without its end. 1: it has a key, of any size; 0: a blank line or a comment;
- * -RD_EINVALID: *why is the reason. Replaces the content of `key` and `value`. */
+/* Parses a line without its line break into `key` and `value`, replacing their contents. Returns 1
+ * for a key of any size, 0 for a blank line or a comment, or -RD_EINVALID with the reason in
+ * *why. */
 int key_text_read(const char *line, size_t size, struct buf *key, struct buf *value,
                   const char **why);
-/* Of a line with a key: has it a third column? */
+/* Returns true if a line with a key has a third tab-separated column. */
 bool key_text_has_more_columns(const char *line, size_t size);
-/* Could they be the titles of a spreadsheet's columns? */
+/* Returns true if the key and the value resemble the column titles of a spreadsheet. */
 bool key_text_is_title(const struct buf *key, const struct buf *value);
 
 enum key_text_comment {

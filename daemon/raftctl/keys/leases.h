@@ -4,15 +4,15 @@
 
 #include "client/command.h"
 
-/* Reads an id as raftctl prints it. 0, or -RD_EUSAGE. */
+/* Parses a lease id as raftctl prints it. Returns 0, or -RD_EUSAGE. */
 int lease_id_read(const char *text, uint64_t *id, struct ctl_error *e);
 
 fill_fn fill_lease;
 render_fn render_add_lease, render_renew_lease, render_leases;
 call_fn leases_list;
 
-/* Is the key NAME/LEASE, as that of a lock's contestant? `lease` is an id as raftd writes it, or
- * "". */
+/* Returns true if the key has the form NAME/LEASE of a lock candidate. `lease` is an id as raftd
+ * writes it, or "". */
 bool lease_is_contestant(const void *key, size_t key_size, const char *lease);
 
 #endif

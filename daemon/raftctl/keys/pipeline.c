@@ -102,8 +102,8 @@ int pipeline_error(int code, const struct buf *answer, struct ctl_error *e)
     return code;
 }
 
-/* The connection is lost, and with it all answers that have not come yet. `code`: why it ended; 0:
- * raftd refused the connection, and read none of the requests. */
+/* Fails all unanswered requests after the connection is lost. `code` says why it ended, and is 0 if
+ * raftd refused the connection and read none of the requests. */
 static void fail_all(struct pipeline *p, int code, const struct ctl_error *cause)
 {
     for (uint32_t i = 0; i < p->count; i++) {
@@ -135,7 +135,7 @@ static void take(struct pipeline *p, const struct admin_reply *reply)
     for (uint32_t i = 0; i < p->count; i++) {
         struct sent *s = sent_at(p, i);
         if (s->id != reply->id || s->is_answered) {
-            continue; /* or it is a late answer, to a request that has failed */
+            continue; /* this also skips a late answer to a request that has failed */
         }
         s->is_answered = true;
         if (command_reply(p->ctl, s->command, reply, &s->answer, &why)) {
@@ -226,7 +226,8 @@ static void hand_over(struct pipeline *p, struct admin_request *req, struct sent
     }
 }
 
-/* Add a request. `refused`: the reason why it is not sent; NULL: it is sent. */
+/* Queues a request and sends it, after waiting for space in the pipeline. If `refused` is not NULL,
+ * the request is not sent, and is answered with that error in its turn. */
 static int take_on(struct pipeline *p, const struct command *command, struct admin_request *req,
                    uint64_t line, struct ctl_error *refused, struct ctl_error *e)
 {

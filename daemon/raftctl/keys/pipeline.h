@@ -1,7 +1,7 @@
-/* pipeline.h - several writes are open at the same time, so that raftd commits them together.
+/* pipeline.h - keeps several writes in flight, so that raftd commits them together.
  *
- * Answers are given in the order of the lines. Two writes of one key are never open together,
- * because after a change of leader the first could be applied last. Threads: one. */
+ * Answers are delivered in the order of the requests. Two writes of one key are never in flight
+ * together, because after a change of leader the first could be applied last. Threads: one. */
 #ifndef RAFTD_RAFTCTL_KEYS_PIPELINE_H
 #define RAFTD_RAFTCTL_KEYS_PIPELINE_H
 
@@ -11,31 +11,32 @@
 
 struct pipeline;
 
-/* Takes an answer: its JSON text, or that of an error if `code` is not 0. 0, or a negative code and
- * an error: stop. */
+/* A callback that gets the JSON text of an answer, or of an error if `code` is not 0. It returns 0,
+ * or a negative code and an error to stop the pipeline. */
 typedef int pipeline_answer(void *arg, int code, struct buf *answer, struct ctl_error *e);
 
 /* Fills `e` from an answer whose code is not 0, and returns that code. */
 int pipeline_error(int code, const struct buf *answer, struct ctl_error *e);
 
 struct pipeline *pipeline_new(struct ctl *ctl, pipeline_answer *answer, void *arg);
-void pipeline_free(struct pipeline *p); /* NULL is fine */
+void pipeline_free(struct pipeline *p); /* Frees the pipeline, which may be NULL. */
 
-/* Can this command be sent before earlier ones are answered? */
+/* Returns true if this command can be sent before earlier ones are answered. */
 bool pipeline_takes(const struct invocation *inv);
 
-/* Send it as line number `line`. Waits for earlier answers if necessary. 0, or the code that
- * pipeline_answer() returned. */
+/* Sends the command of input line `line`, after waiting for earlier answers if necessary. Returns
+ * 0, or the error code of the answer callback. */
 int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t line,
                   struct ctl_error *e);
 
-/* The same for a request of the command with this name. Frees what the request owns. */
+/* Sends a request for the named command like pipeline_send(), and frees what the request owns. */
 int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req,
                  struct ctl_error *e);
 
-/* Wait for all answers. Returns as pipeline_send(). */
+/* Waits for all answers. Returns 0, or the error code of the answer callback. */
 int pipeline_drain(struct pipeline *p, struct ctl_error *e);
 
-bool pipeline_lost(const struct pipeline *p); /* the connection to raftd was lost */
+/* Returns true if the connection to raftd was lost. */
+bool pipeline_lost(const struct pipeline *p);
 
 #endif

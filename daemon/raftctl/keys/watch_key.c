@@ -1,5 +1,6 @@
-/* A watch resumes after a whole revision. So the events of a revision are printed only when all of
- * them have arrived, and none is printed twice after a restart of raftd. */
+/* watch_key.c - `watch-key`. A watch resumes after a whole revision. So the events of a revision
+ * are printed only when all of them have arrived, and none is printed twice after a restart of
+ * raftd. */
 #include "raftctl/keys/commands.h"
 
 #include <inttypes.h>
@@ -13,8 +14,8 @@
 
 struct watcher {
     struct ctl *ctl;
-    struct buf lines;        /* not printed yet, */
-    uint64_t lines_revision; /* and the revision of the last one */
+    struct buf lines;        /* events that are not printed yet */
+    uint64_t lines_revision; /* the revision of the last of them */
 };
 
 static void put_field(const json_t *event, const char *field, struct buf *out)
@@ -54,7 +55,7 @@ static int print_complete(struct resumed *stream, const json_t *reply, struct ct
     if (stream->is_away || (!stream->has_begun && isatty(STDERR_FILENO))) {
         ctl_note(w->ctl, "watching after revision %" PRIu64, revision);
     }
-    if (cluster) { /* a revision means nothing in another one */
+    if (cluster) { /* a revision means nothing in another cluster */
         (void)snprintf(stream->request.text, sizeof stream->request.text, "%s", cluster);
     }
     stream->request.after_set = true;

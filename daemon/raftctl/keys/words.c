@@ -15,13 +15,14 @@ static bool is_blank(char c)
     return c == ' ' || c == '\t';
 }
 
-/* Can a backslash escape this character inside double quotes (POSIX shell, 2.2.3)? */
+/* Returns true if a backslash can escape this character inside double quotes (POSIX shell,
+ * 2.2.3). */
 static bool is_escapable(char c)
 {
     return c == '$' || c == '`' || c == '"' || c == '\\';
 }
 
-/* False: the line has ended. */
+/* Skips spaces and tabs. Returns false if the line has ended. */
 static bool skip_blanks(struct splitter *s)
 {
     while (s->at < s->end && is_blank(*s->at)) {
@@ -30,10 +31,11 @@ static bool skip_blanks(struct splitter *s)
     return s->at < s->end;
 }
 
-/* Returns what is wrong, or NULL. */
+/* Copies the next word without its quotes and escapes. Returns NULL, or a description of the syntax
+ * error. */
 static const char *take_word(struct splitter *s)
 {
-    int quote = 0; /* that is open */
+    int quote = 0; /* the quote character that is open, or 0 */
 
     while (s->at < s->end && (quote || !is_blank(*s->at))) {
         const char c = *s->at++;

@@ -25,13 +25,14 @@ struct words {
     char *storage;
 };
 
-/* Splits a valid line from base/text.h. Returns 0, or -RD_EINVALID for an open quote, a backslash at
- * the end or too many words. Then *why is a constant text that says which, and `out` is unchanged. */
+/* Splits a line, which base/text.h has validated, into words. Returns 0, or -RD_EINVALID for an
+ * open quote, a backslash at the end or too many words. Then *why is a constant text that says
+ * which, and `out` is unchanged. */
 int words_split(const char *line, size_t size, struct words *out, const char **why);
 void words_done(struct words *w);
 
-/* The offset of the first word behind offset `from` that begins with an unquoted ';'. `size`: there
- * is none. `from` is 0 or an earlier result. */
+/* Returns the offset of the first word after offset `from` that begins with an unquoted ';', or
+ * `size` if there is none. `from` is 0 or an earlier result. */
 size_t words_find_semicolon(const char *line, size_t size, size_t from);
 
 #endif
