@@ -5,7 +5,8 @@
 #include "base/base64.h"
 #include "client/answer.h"
 
-/* If a name is not UTF-8, the field "name" has only a repaired text. */
+/* Appends a lock's name. It prefers "name_base64", because "name" has only a repaired text if the
+ * name is not UTF-8. */
 void cell_put_name(const json_t *row, struct buf *out)
 {
     const char *exact = answer_text(row, "name_base64");

@@ -1,4 +1,4 @@
-/* cells.h - names and values as the lists show them. Threads: any. */
+/* cells.h - formats names and values for the cells of tables. Threads: any. */
 #ifndef RAFTD_RAFTCTL_TOP_CELLS_H
 #define RAFTD_RAFTCTL_TOP_CELLS_H
 
@@ -6,17 +6,17 @@
 
 #include "client/terminal.h"
 
-/* Append the exact bytes of the name of a lock. */
+/* Appends the exact bytes of a lock's name. */
 void cell_put_name(const json_t *row, struct buf *out);
 
-/* Append the bytes of a field, escaped. "-": it is absent or empty. */
+/* Appends the bytes of a field with escapes, or "-" if the field is absent or empty. */
 void cell_put_bytes(const json_t *row, const char *field, struct buf *out);
 void cell_bytes(struct table *t, const json_t *row, const char *field);
 
-/* Add `text` as the next cell, and free it. "-": it is empty. */
+/* Adds `text` as the next cell of the table, or "-" if it is empty, and frees it. */
 void cell_take(struct table *t, struct buf *text);
 
-/* The first row that has this value in a field, or NULL. */
+/* Returns the first row whose `field` has this value, or NULL. */
 const json_t *cell_find_row(const json_t *rows, const char *field, const json_t *value);
 
 #endif

@@ -4,11 +4,12 @@
 
 #include "raftctl/top/layout.h"
 
-/* Find the cursor's lock in this overview, and move on by view->moved. If that lock is gone, the
- * cursor keeps its row, unless the details are open. */
+/* Finds the selected lock in this overview, and moves the cursor by view->moved rows. If that lock
+ * is gone, the cursor keeps its row, unless the details are open. */
 void details_move_cursor(const json_t *overview, struct view *view);
 
-/* The caller frees the picture. */
+/* Returns the lines with the details and the history of the selected lock. The caller frees the
+ * picture. */
 struct picture details_of(const struct scene *scene, const struct view_cursor *cursor);
 
 #endif

@@ -5,7 +5,8 @@
 
 enum { SILENCE_MS = 1000 };
 
-/* One request is open at a time, so the socket always has space for it. */
+/* Connects if necessary, and requests an overview without blocking. Only one request is open at a
+ * time, so the socket always has space for it. */
 static int ask(struct feed *f, uint64_t now, struct ctl_error *e)
 {
     struct ctl *ctl = f->ctl;
@@ -32,7 +33,8 @@ static int ask_history(struct feed *f, uint64_t now, struct ctl_error *e)
     return code ? code : 1;
 }
 
-/* If raftd refuses to show the history of a lock, the overview still counts as current. */
+/* Stores the answer to `lock-history`, and returns 1. If raftd refuses to show the history, the
+ * overview still counts as current. */
 static int take_history(struct feed *f, const struct admin_reply *reply)
 {
     json_decref(f->lock_history);
@@ -64,7 +66,7 @@ static int take(struct feed *f, const struct admin_reply *reply, uint64_t now, s
     return f->view->details && f->view->cursor.size ? ask_history(f, now, e) : 1;
 }
 
-/* 1: an overview has come; 0: nothing has come; else a negative code. */
+/* Receives a reply without blocking. Returns 1 if one has come, 0 if not, or a negative code. */
 static int receive(struct feed *f, uint64_t now, struct ctl_error *e)
 {
     struct admin_reply reply;

@@ -16,16 +16,17 @@ struct feed {
     json_t *overview; /* the newest, which the caller frees at the end; NULL: none has come yet */
     struct rates rates;
     struct ctl_error trouble; /* if its code is not 0: why the overview is old */
-    const struct view *view;  /* while it shows details, each overview is followed by a history */
+    const struct view *view;  /* while it shows details, the lock's history is also requested */
     json_t *lock_history;     /* the newest, which the caller frees at the end; or NULL */
-    struct ctl_error lock_refusal; /* if its code is not 0: why there is none */
+    struct ctl_error lock_refusal; /* if its code is not 0: why there is no history */
     bool asks_history;
     bool waits; /* for an answer */
     uint64_t asked, answered;
     uint64_t due;
 };
 
-/* Call it when ctl->client is readable, and at `due`. true: there is news to show. */
+/* Sends the next request if it is due, and receives any answer. Call it when ctl->client is
+ * readable, and at `due`. Returns true if there is something new to show. */
 bool feed_step(struct feed *f, uint64_t now);
 
 #endif

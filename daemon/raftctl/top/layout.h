@@ -12,15 +12,16 @@ struct scene {
     const json_t *overview; /* NULL: none has come yet */
     /* For the details: the last answer to `lock-history`, which may be about another lock. */
     const json_t *lock_history;
-    const char *lock_refusal; /* why raftd gives none; NULL: it does */
+    const char *lock_refusal; /* why raftd gives no history; NULL if it does */
     struct rates rates;
-    const char *trouble; /* why the overview is old; NULL: it is not */
+    const char *trouble; /* why the overview is old; NULL if it is current */
     uint64_t age_ms;
     uint32_t columns; /* 0: any width */
     uint32_t rows;    /* 0: as many as all lists need, and no line of keys */
 };
 
-/* The picture has exactly scene->rows lines. The caller frees it. */
+/* Lays out the screen of `top`, and returns its lines, which are exactly scene->rows unless that is
+ * 0. The caller frees the picture. */
 struct picture layout(const struct scene *scene, struct view *view);
 
 #endif

@@ -13,7 +13,8 @@
 
 /* ---- Cells ---- */
 
-/* After these changes the other members may still have had a leader. */
+/* Returns true if the change was caused by this node being stopped, started, paused or removed, so
+ * that the other members may still have had a leader. */
 static bool was_away(const json_t *change)
 {
     return answer_is(change, "cause", "started") || answer_is(change, "cause", "stopped") ||
@@ -35,7 +36,8 @@ static void leader_cell(struct table *t, const json_t *answer, const json_t *cha
     }
 }
 
-/* For scripts the leader's column has only the id, so the name comes last. */
+/* Adds the cell with the reason for a change of leader. For scripts, it also has the leader's name,
+ * because the leader's column has only the id. */
 static void reason_cell(struct table *t, const json_t *change, bool for_scripts)
 {
     const char *name = for_scripts ? answer_text(change, "leader_name") : NULL;
@@ -74,7 +76,8 @@ static void fill_leases(const json_t *overview, const json_t *rows, struct table
 
 enum { CHANGE_TIME, CHANGE_TERM, CHANGE_LEADER, CHANGE_GAP, CHANGE_REASON };
 
-/* Only `top`, whose answer has a status, leaves out the date of today. */
+/* Fills the table of leadership changes. Today's date is left out only for `top`, whose answer has
+ * a status. */
 static void fill_history(const json_t *answer, const json_t *rows, bool for_scripts,
                          struct table *t)
 {
@@ -206,7 +209,7 @@ void list_put_history(const json_t *answer, const json_t *changes, bool for_scri
     table_end(&t, out);
 }
 
-/* ---- Orders ---- */
+/* ---- Sorting ---- */
 
 const struct list_order *list_order(const struct list *l, uint32_t number)
 {

@@ -1,4 +1,4 @@
-/* lists.h - the four lists of an overview: their rows, orders and tables. Threads: any. */
+/* lists.h - the four lists of an overview: their rows, sort orders and tables. Threads: any. */
 #ifndef RAFTD_RAFTCTL_TOP_LISTS_H
 #define RAFTD_RAFTCTL_TOP_LISTS_H
 
@@ -8,7 +8,7 @@
 
 enum list_id { LIST_MEMBERS, LIST_LOCKS, LIST_LEASES, LIST_HISTORY, LIST_COUNT };
 
-enum { LIST_LOCKS_BY_NAME = 1 }; /* an order */
+enum { LIST_LOCKS_BY_NAME = 1 }; /* the number of a sort order */
 
 struct list_order {
     const char *name;
@@ -18,37 +18,40 @@ struct list_order {
 
 struct list {
     const char *title;
-    const char *field;               /* the rows */
-    const char *count_field;         /* how many exist, if raftd may send fewer; or NULL */
-    const char *partial_field;       /* true if raftd has not counted all; or NULL */
-    bool is_replicated;              /* a node without a leader may have old rows */
+    const char *field;         /* the JSON field with the rows */
+    const char *count_field;   /* the field with the total, if raftd may send fewer rows; or NULL */
+    const char *partial_field; /* the field that is true if raftd has not counted all; or NULL */
+    bool is_replicated;        /* a node without a leader may have old rows */
     const struct list_order *orders; /* ends with an order without a name */
-    struct table table;              /* empty; how it gets narrower */
+    struct table table;              /* an empty table that says how to shrink the columns */
     void (*fill)(const json_t *overview, const json_t *rows, struct table *t);
 };
 extern const struct list lists[LIST_COUNT];
 
-/* Borrowed. It is not an array if raftd hides the list from this user. */
+/* Returns the list's rows, which are borrowed from the overview. The result is not an array if
+ * raftd hides the list from this user. */
 const json_t *list_rows(const struct list *l, const json_t *overview);
 
-/* Append "7", or "the first 100 of 250". true: raftd may not have sent all rows. */
+/* Appends the size of a list, as "7" or "the first 100 of 250". Returns true if raftd may not have
+ * sent all rows. */
 bool list_put_count(const struct list *l, const json_t *overview, struct buf *out);
 
-/* The orders of a list repeat, so each number is valid. */
+/* Returns the list's sort order with this number. The numbers wrap around, so each is valid. */
 const struct list_order *list_order(const struct list *l, uint32_t number);
 
-/* A new array with the same rows. */
+/* Returns a new array with the same rows, sorted in this order. */
 json_t *list_sorted(const json_t *rows, const struct list_order *order, bool reversed);
 
-/* A new array with all rows of the list. Locks that are equal in this order follow their names.
- * `is_short`: it shares the window with the other lists. */
+/* Returns a new array with all rows of the list, sorted. Locks that compare equal are sorted by
+ * name. `is_short` means that the list shares the window with the other lists. */
 json_t *list_ordered(const struct list *l, const json_t *overview, uint32_t order, bool reversed,
                      bool is_short);
 
-/* Append a line of heads and one line for each row. `columns`: 0 for any width. */
+/* Appends the list as a table: a line of headings, and one line for each row. `columns` is the
+ * width, or 0 for no limit. */
 void list_put(const struct list *l, const json_t *overview, const json_t *rows, size_t columns,
               struct buf *out);
-/* The same for `raftctl history`. For scripts, the column of the leader has only its id. */
+/* Appends the table of `raftctl history`. For scripts, the leader's column has only its id. */
 void list_put_history(const json_t *answer, const json_t *changes, bool for_scripts,
                       struct buf *out);
 

@@ -21,9 +21,9 @@ static bool has(const json_t *row, const char *flag)
 
 enum { ABANDONED, STUCK, LEFTOVER, FLAPPING, PAUSED, NO_STANDBY, ALL_OUT, TROUBLES };
 enum { EVICTED = TROUBLES, STOPPING, DOWN, STARTING, FAILED, UNCONFIRMED, HELD, FREE, STATES };
-enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further places in the order by state */
+enum { BEHIND_HELD = HELD + 1, LAST_RANK }; /* further ranks for sorting by state */
 
-/* Capitals stand out also without colours. */
+/* Troubles are in capitals, which stand out also without colours. */
 static const struct {
     const char *flag;
     const char *word;
@@ -53,7 +53,8 @@ static bool is_held(const json_t *row)
     return json_is_integer(json_object_get(row, "fence"));
 }
 
-/* The states without a flag come from the record of the lock's service. */
+/* Returns true if the lock is in this state. The states without a flag come from the record of the
+ * lock's service. */
 static bool is_in(const json_t *row, int state)
 {
     const json_t *record = json_object_get(row, "record");
@@ -142,7 +143,8 @@ static uint64_t count_flagged(const json_t *rows, const char *flag)
     return count;
 }
 
-/* Names as many as fit into a short line. */
+/* Appends a phrase such as "db, web and 3 more are flapping" for the locks that have `flag`. It
+ * names as many as fit into a short line. */
 static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
                         const char *const verbs[2], struct buf *out)
 {
@@ -194,8 +196,8 @@ void locks_put_troubles(const json_t *answer, struct buf *out)
 
 /* ---- Members ---- */
 
-/* Appends its name, or else its id. "?": raftd does not know through which member a client came. A
- * namesake becomes "web#2", because scripts split a row at its blanks. */
+/* Appends a member's name, or else its id, or "?" if raftd does not know through which member a
+ * client came. A duplicate name becomes "web#2", because scripts split a row at its blanks. */
 static void put_member(const json_t *answer, const json_t *id, struct buf *out)
 {
     const struct answer_name m = answer_name_in(answer, (uint64_t)json_integer_value(id), NULL);
@@ -206,7 +208,8 @@ static void put_member(const json_t *answer, const json_t *id, struct buf *out)
     }
 }
 
-/* `mark` follows a contestant that is not ready, or differs from the holder. */
+/* Appends the members that wait in a lock's queue, separated by `comma`. `mark` follows each
+ * candidate that is not ready, or differs from the holder. */
 static void put_line(const json_t *answer, const json_t *row, const char *comma, const char *mark,
                      struct buf *out)
 {
@@ -325,7 +328,7 @@ static void member_cell(struct table *t, const json_t *answer, const json_t *row
 
 /* ---- The table ---- */
 
-/* A trouble of the lock does not hide what its holder does. */
+/* Adds the cell with a lock's state. A trouble is shown together with what the holder is doing. */
 static void state_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     int state = state_of(row), phase = state_from(row, TROUBLES);
@@ -336,7 +339,8 @@ static void state_cell(struct table *t, const json_t *answer, const json_t *row)
                has_both ? states[phase].word : "");
 }
 
-/* Only the table for people keeps the ends of cells. Scripts get no marks. */
+/* Adds the cell with the members that wait for the lock. Candidates are flagged with "!" only in
+ * the table for people, which is the one with `keeps_ends`. */
 static void next_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     struct buf text = BUF_INIT;
@@ -371,7 +375,8 @@ static void units_cell(struct table *t, const json_t *answer, const json_t *row)
     }
 }
 
-/* One word. For people it is only the time or only the date. */
+/* Adds the cell that says since when the lock has its state, as a single word. For people, it has
+ * only the time or only the date. */
 static void since_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     uint64_t now_ms = t->keeps_ends ? answer_number(answer, "now_ms", 0) : 0;
@@ -430,7 +435,7 @@ static void fill(const json_t *answer, const json_t *rows, const enum column *or
     }
 }
 
-/* 0: the table lacks this column. */
+/* Returns the index of a column in `order`, or 0 if the table lacks this column. */
 static uint8_t place_of(enum column column, const enum column *order, uint8_t count)
 {
     uint8_t place = count - 1;

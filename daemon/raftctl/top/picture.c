@@ -24,7 +24,7 @@ void picture_take(struct picture *p, enum style style, struct buf *text)
     buf_done(text);
 }
 
-/* Break the lines that are still too long, because they have no blank. */
+/* Appends the text with line breaks inside the words that are too long for a line. */
 static void break_words(const char *text, size_t indent, size_t columns, struct buf *out)
 {
     for (size_t used = 0; *text;) {

@@ -32,22 +32,23 @@ struct picture {
     uint32_t count, capacity;
 };
 
-/* Add a line that is safe for a terminal. */
+/* Adds one line, which must be safe for a terminal, cut to the picture's width. */
 void picture_add(struct picture *p, enum style style, const char *line);
 
-/* Add the lines of `text`, and free it. */
+/* Adds the lines of `text`, and frees it. */
 void picture_take(struct picture *p, enum style style, struct buf *text);
 
-/* The same, but long lines continue in column `indent` of the next line. */
+/* Adds the lines of `text`, and frees it. Long lines continue in column `indent` of the next
+ * line. */
 void picture_wrap(struct picture *p, enum style style, struct buf *text, size_t indent);
 
-/* Add up to `count` lines of another picture. */
+/* Adds up to `count` lines of another picture, from line `first` on. */
 void picture_copy(struct picture *p, const struct picture *from, uint32_t first, uint32_t count);
 
-/* Remove lines at the end, or add empty ones. */
+/* Sets the number of lines, by removing lines at the end or adding empty ones. */
 void picture_resize(struct picture *p, uint32_t count);
 
-/* Append the lines without their styles. */
+/* Appends the picture's lines without their styles. */
 void picture_put(const struct picture *p, struct buf *out);
 
 void picture_done(struct picture *p);

@@ -1,4 +1,4 @@
-/* runs.h - `once` without a command: shows or forgets last runs. Threads: one. */
+/* runs.h - `once` without a command: shows or forgets the last runs of jobs. Threads: one. */
 #ifndef RAFTD_RAFTCTL_TOP_RUNS_H
 #define RAFTD_RAFTCTL_TOP_RUNS_H
 

@@ -28,7 +28,8 @@ static void on_signal(int number)
     caught = number;
 }
 
-/* From now on signals arrive only in ppoll(), one at a time. ncurses handles SIGWINCH. */
+/* Installs the signal handlers and blocks the signals, so that they arrive only in ppoll(), one at
+ * a time. ncurses handles SIGWINCH. */
 static void catch_signals(void)
 {
     struct sigaction action = {.sa_handler = on_signal};
@@ -56,7 +57,8 @@ static void release_signals(void)
     (void)pthread_sigmask(SIG_SETMASK, &usual_mask, NULL);
 }
 
-/* Let the signal have its usual effect. Returns when a stopped process continues. */
+/* Restores the terminal, and lets the caught signal have its usual effect. Returns when a stopped
+ * process continues. */
 static void obey_signal(void)
 {
     (void)endwin();
@@ -177,7 +179,8 @@ static void press(int key, struct view *view)
     view_press(view, key);
 }
 
-/* The next key, or ERR. An escape sequence that ncurses does not know is one key, 0. */
+/* Returns the next key, or ERR. An escape sequence that ncurses does not know is returned as the
+ * single key 0. */
 static int read_key(void)
 {
     int key = getch();

@@ -7,15 +7,16 @@
 #include "raftctl/top/picture.h"
 #include "raftctl/top/view.h"
 
-/* Standard input and output must be a terminal. false: it cannot move its cursor. */
+/* Starts ncurses on standard input and output, which must be a terminal. Returns false if the
+ * terminal cannot move its cursor. */
 bool screen_open(void);
 void screen_close(void);
 
 void screen_size(uint32_t *columns, uint32_t *rows);
 void screen_show(const struct picture *p);
 
-/* Wait for the user, until `fd` (-1: none) is readable, or for `ms`. Keys change the view, and a
- * closed terminal sets view->quit. true: the picture has to be made again. */
+/* Waits for a key, until `fd` (-1: none) is readable, or for `ms`. Keys change the view, and a
+ * closed terminal sets view->quit. Returns true if the screen has to be drawn again. */
 bool screen_wait(int fd, uint64_t ms, struct view *view);
 
 #endif

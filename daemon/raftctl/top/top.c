@@ -18,7 +18,8 @@
 #include "raftctl/top/locks.h"
 #include "raftctl/top/screen.h"
 
-/* Wait for one overview, which the caller frees. NULL: see the error. */
+/* Requests one overview from raftd. Returns it, and the caller frees it, or returns NULL with the
+ * error. */
 static json_t *ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct admin_request req = {.command = "overview", .timeout_ms = command_timeout(ctl, inv)};
@@ -28,7 +29,8 @@ static json_t *ask(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 
 /* ---- top ---- */
 
-/* A picture needs a second overview, for the rates. */
+/* Prints the overview once, as JSON or as text. The text needs a second overview, to compute the
+ * rates. */
 static int print_once(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct scene scene = {0};
@@ -75,7 +77,8 @@ static void draw(const struct feed *f, struct view *view, uint64_t now)
     picture_done(&p);
 }
 
-/* top waits for a raftd that is absent, but not for one that refuses the first request. */
+/* Returns true if raftd has refused the first request, which ends `top`. It keeps waiting for a
+ * raftd that is merely absent. */
 static bool is_refused(const struct feed *f)
 {
     return !f->overview && f->trouble.code && f->trouble.code != -RD_EDAEMON;
@@ -101,7 +104,7 @@ static int show_live(struct ctl *ctl, const struct invocation *inv, struct ctl_e
         }
         bool had_details = view.details;
         changed = screen_wait(client_fd(ctl->client), f.due - now, &view);
-        f.due = view.details && !had_details ? 0 : f.due; /* the history need not wait */
+        f.due = view.details && !had_details ? 0 : f.due; /* request the lock's history at once */
     }
     json_decref(f.overview);
     json_decref(f.lock_history);
@@ -146,7 +149,8 @@ static void put_for_people(const struct result *r, size_t columns, struct buf *o
     json_decref(locks);
 }
 
-/* A script gets one row for each lock, so the lines about the hosts are notes. */
+/* Appends the table of locks for a script. It has one row for each lock, so the lines about the
+ * hosts are printed separately with ctl_note(). */
 static void put_for_scripts(const struct result *r, struct buf *out)
 {
     json_t *all = list_ordered(&lists[LIST_LOCKS], r->answer, LIST_LOCKS_BY_NAME, false, false);

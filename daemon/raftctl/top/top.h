@@ -1,4 +1,5 @@
-/* top.h - the commands `top`, `locks` and `history`. None of them obtains a claim, so none delays a hand-over. Threads: one. */
+/* top.h - the commands `top`, `locks` and `history`. None of them obtains a claim, so none delays a
+ * handover. Threads: one. */
 #ifndef RAFTD_RAFTCTL_TOP_TOP_H
 #define RAFTD_RAFTCTL_TOP_TOP_H
 

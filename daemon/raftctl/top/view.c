@@ -71,7 +71,7 @@ static void scroll_pages(struct view *v, int by)
     scroll_lines(v, by * (int)v->visible);
 }
 
-/* 1: by the next column; 0: by the same column in the other direction. */
+/* Changes the sorting: to the next column if `by` is 1, and to the other direction if it is 0. */
 static void sort(struct view *v, int by)
 {
     v->order += (uint32_t)by;

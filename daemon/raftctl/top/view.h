@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { VIEW_NAME_MAX = 480 }; /* bytes; enough for the key of any contestant */
+enum { VIEW_NAME_MAX = 480 }; /* bytes; enough for the key of any lock candidate */
 
 /* The lock under the cursor. It is kept by its name, because its row changes. */
 struct view_cursor {
@@ -21,7 +21,7 @@ struct view {
     bool help;
     bool details; /* of the lock under the cursor */
     bool quit;
-    int moved;                 /* rows down; layout() moves the cursor or else a list by them */
+    int moved;                 /* rows down; layout() moves the cursor, or else a list, this far */
     uint32_t scroll;           /* rows of a list above the first visible one; layout() sets it */
     uint32_t text_scroll;      /* the same for the help and the details; layout() limits it */
     uint32_t visible;          /* lines of the part that scrolls; layout() sets it */
@@ -42,10 +42,10 @@ enum {
     VIEW_ENTER = '\n',
 };
 
-/* Unknown keys change nothing. */
+/* Changes the view for a key press. Unknown keys change nothing. */
 void view_press(struct view *v, int key);
 
-/* Is the list of locks on the page? */
+/* Returns true if the current page shows the list of locks. */
 bool view_has_locks(const struct view *v);
 
 /* Lines that explain keys and columns. Each text begins in column VIEW_HELP_INDENT. */
