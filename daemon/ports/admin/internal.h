@@ -48,7 +48,7 @@ struct admin_conn {
     LIST_ENTRY(admin_conn) link;         /* admin->conns */
     TAILQ_ENTRY(admin_conn) dirty_link;  /* admin->dirty, while `dirty` */
     TAILQ_ENTRY(admin_conn) queue_link;  /* admin->queue, while `queued` */
-    TAILQ_ENTRY(admin_conn) guest_link;  /* admin->places.guests, while `is_guest` */
+    TAILQ_ENTRY(admin_conn) guest_link;  /* in the list of overflow connections, while it is one */
     LIST_ENTRY(admin_conn) stalled_link; /* admin->stalled, while `paused` or `input_ended` */
     LIST_ENTRY(admin_conn) doomed_link;  /* admin->doomed, while `doomed` */
     struct admin *admin;
