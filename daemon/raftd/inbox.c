@@ -253,7 +253,7 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         mem_free(item->hello);
         break;
     case INBOX_LINK_DOWN:
-        if (net_is_connected(s->net, item->from)) { /* its queue was full, or it is back */
+        if (net_is_connected(s->net, item->from)) { /* its queue was full, or it reconnected */
             node_messages_lost(n, item->from);
             commands_orders_send(s, item->from);
         } else {
