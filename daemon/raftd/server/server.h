@@ -292,8 +292,9 @@ int server_peer_port_choose(const struct server *s, struct host_port *out);
 /* Returns true if the new connection to the members' port is allowed. On a loopback port that may
  * not be public, only root and raftd's own user are. */
 bool server_peer_port_admits(void *server, int fd);
-void server_peer_port_review(
-    struct server *s); /* sets the problem; at the start, and after a reload */
+/* Updates the problem that the members' port is open to all hosts. Call it at the start and after a
+ * reload. */
+void server_peer_port_review(struct server *s);
 
 /* groups.c: appends a warning for each control group in [api] lease_cgroup that has no effect. */
 void server_groups_advise(const struct config *config, const char *path, struct buf *out);
