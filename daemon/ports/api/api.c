@@ -11,7 +11,7 @@
 #include "ports/api/grpc.h"
 
 /* A large body or answer needs hundreds of turns, and would miss its time limit if all of them were
- * long. So while it makes progress, normal calls rest for as long as their last turn took. */
+ * long. So while it makes progress, normal calls pause for as long as their last turn took. */
 enum { REST_MAX_MS = 100, LEVEL_RETRY_MS = 100 };
 enum { CONNECTIONS_SPARE = 1024, GUESTS_MAX = 1024 }; /* in addition to max_streams */
 enum { WATCHES_PER_STREAM = 4, WATCHES_MIN = 10000 };
@@ -21,15 +21,15 @@ struct api {
     struct exchanges fresh[LANES]; /* requests that wait for their turn */
     struct api_stats stats;
     struct client_limit limits[LIMITS];
-    uint64_t sockets; /* the descriptors that are not for guests */
+    uint64_t sockets; /* the descriptors that are not reserved for overflow connections */
     struct grpc *grpc;
     struct etcd_context etcd;
     mono_ms rest_ends;
-    mono_ms raise_at; /* UINT64_MAX: the level is being raised, or need not be */
-    int raise_code;   /* of the last attempt */
+    mono_ms raise_at; /* UINT64_MAX while the level is being raised, or if it need not be */
+    int raise_code;   /* the result of the last attempt to raise the level */
 };
 
-/* ---- Level 2: the port asks for it until the cluster has it, even without a client ---- */
+/* ---- The port keeps trying to raise the cluster to level 2, even without a client ---- */
 
 static void has_level(struct call *call)
 {
@@ -158,7 +158,8 @@ static void limit_connections(struct api *a, uint64_t sockets)
     limit->advice = wanted <= sockets ? raise_streams : CLIENT_LIMIT_DESCRIPTORS;
 }
 
-/* Returns the number of guests. */
+/* Sets up the port's limits from its configuration. Returns the maximum number of overflow
+ * connections. */
 static uint32_t set_limits(struct api *a, const struct api_config *port)
 {
     struct client_limit *limits = a->limits;
@@ -182,7 +183,8 @@ void api_lend_descriptors(struct api *a, uint64_t count)
     http_server_set_limit(a->shared.server, (uint32_t)a->limits[LIMIT_CONNECTIONS].value);
 }
 
-/* Clients of gRPC ask again, and often tell nobody. */
+/* Records which limits were reached in this turn, so that the operator learns of them. Clients of
+ * gRPC retry, and often report nothing. */
 static void note_limits(struct api *a)
 {
     struct entrance *port = a->shared.entrance;
@@ -206,10 +208,11 @@ const struct client_limit *api_limits(const struct api *a)
     return a->limits;
 }
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
-/* The configuration was checked, but only the socket shows what a name or systemd has made of
- * it. */
+/* Returns -RD_ECONFIG, after logging the reason, if other hosts can reach a port that is meant to
+ * be local. The configuration was checked, but only the open socket shows which address a host name
+ * or systemd has produced. */
 static int check_reach(const struct api *a, const struct api_config *config)
 {
     if (config->is_open || http_server_is_local(a->shared.server)) {

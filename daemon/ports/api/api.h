@@ -1,8 +1,8 @@
-/* api.h - the [api] port: a transport of the engine for etcd's v3 calls and raftd's own paths, as
- * JSON over HTTP and as gRPC (raftd-api(7)).
+/* api.h - the [api] port: passes etcd's v3 calls and raftd's own paths to the call engine, as JSON
+ * over HTTP and as gRPC (raftd-api(7)).
  *
- * One turn:  api_take() after calls_begin(), and api_turn() after calls_run().
- * Threads:   loop thread only.
+ * One turn: api_take() after calls_begin(), and api_turn() after calls_run().
+ * Threads: loop thread only.
  * Ownership: the engine is borrowed. calls_done() comes before api_close(). */
 #ifndef RAFTD_PORTS_API_API_H
 #define RAFTD_PORTS_API_API_H
@@ -17,57 +17,63 @@ struct api;
 
 struct api_probes { /* what the daemon answers to /readyz and /metrics, as on the [http] port */
     void *server;
-    bool (*put_ready)(void *server, bool verbose, struct buf *out); /* false: it is not ready */
+    bool (*put_ready)(void *server, bool verbose, struct buf *out); /* returns false if not ready */
     void (*put_metrics)(void *server, bool with_names, struct buf *out);
 };
 
 struct api_config {
-    struct http_listen listen;    /* without addresses and sockets, the port is off */
-    struct tls_context *tls;      /* NULL: plain HTTP. Counted */
-    struct users *users;          /* NULL: no credentials are needed. Taken, also after an error */
+    struct http_listen listen; /* without addresses and sockets, the port is off */
+    struct tls_context *tls;   /* NULL for plain HTTP; reference-counted */
+    /* NULL if no credentials are needed. api_open() takes ownership, even if it fails. */
+    struct users *users;
     struct owners *owners;        /* borrowed */
     bool is_open;                 /* other hosts may connect */
     const struct buf *host_names; /* as in http_server_config */
-    struct http_screen screen;    /* it calls api_take_client() */
+    struct http_screen screen;    /* must pass each client on to api_take_client() */
     uint32_t streams_max;
-    uint64_t descriptors;   /* that the process may have */
+    uint64_t descriptors;   /* the process's limit of open files */
     struct cursor document; /* the answer to /v1/openapi.json; borrowed */
     struct api_probes probes;
 };
 
-/* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. */
+/* Opens the [api] port. Returns 0, or -RD_ENO_ADDRESS or -RD_ECONFIG after logging the reason. */
 int api_open(struct event_base *base, struct calls *calls, const struct api_config *config,
              struct api **out);
-void api_close(struct api *a); /* NULL is allowed */
+/* Closes the port and its connections, and frees `a`, which may be NULL. */
+void api_close(struct api *a);
 void api_take_client(struct api *a, int fd, bool is_allowed);
 void api_set_tls(struct api *a, struct tls_context *tls);
-/* Takes the list, and cuts the calls of users whose line has changed. False: it is the same. */
+/* Replaces the list of users and takes ownership of it. The open calls of users whose line has
+ * changed are aborted. Returns false if the list is the same as before. */
 bool api_set_users(struct api *a, struct users *users);
 
 void api_take(struct api *a);
 void api_turn(struct api *a);
-mono_ms api_due(const struct api *a); /* UINT64_MAX: no time is set */
+mono_ms api_due(const struct api *a); /* Returns when the port next needs a turn, or UINT64_MAX. */
 
-/* The process stops: requests that were read are answered, and streams end. */
+/* Begins the shutdown of the port: requests that were read are still answered, and streams end. */
 void api_drain(struct api *a);
 bool api_is_drained(const struct api *a);
 
-const struct client_limit *api_limits(const struct api *a); /* by enum limit */
-/* Other clients have so many descriptors now. If too few are left, the port takes fewer clients. */
+/* Returns the array of the port's limits, indexed by enum limit. */
+const struct client_limit *api_limits(const struct api *a);
+/* Records that other clients of raftd use `count` descriptors now. If too few are left, the port
+ * accepts fewer connections. */
 void api_lend_descriptors(struct api *a, uint64_t count);
 
 struct api_stats {
     struct http_stats http;
-    uint64_t unavailable, denied; /* requests that failed for these reasons */
+    uint64_t unavailable, denied; /* requests that failed with 503, and with 401 or 403 */
     uint64_t watches_cancelled;
 };
 void api_stats_get(const struct api *a, struct api_stats *out);
 
-/* For the manual: calls cb for each method that is served, in the order of the table. */
+/* api_each_method() calls such a function for each etcd method that is served, in the order of the
+ * table. The manual is built from it. */
 typedef void api_method_cb(void *arg, const char *path, const char *help);
 void api_each_method(api_method_cb *cb, void *arg);
 
-/* The paths under /v1/, and their errors in the order of the statuses. */
+/* These enumerate the paths under /v1/, and their errors in the order of the statuses. */
 http_operation_at api_operation_at;
 http_error_at api_error_at;
 

@@ -15,13 +15,14 @@
 
 enum { BODY_KEPT_MAX = 256 << 10 };
 
-/* The values of a message count up to here, because only the message may still keep them. With
- * more, one large answer would make the server crowded. */
+/* The values of a message count as its memory up to this size, because the message may have the
+ * last reference to them. Without the cap, one large answer would exceed the server's memory
+ * limit. */
 enum { VALUES_COUNTED = 1 << 20 };
 
 struct backlog_item {
     STAILQ_ENTRY(backlog_item) link;
-    struct pool pool; /* has the item too */
+    struct pool pool; /* also holds this item */
     struct transcoder json;
     size_t size, memory;
     bool is_stream, has_begun;
@@ -72,7 +73,8 @@ static void exchange_free(struct exchange *x)
     mem_cache_give(&x->shared->blocks, x);
 }
 
-/* A guest that renews or revokes a lease is no newcomer: it has lost its member. */
+/* Gives a new call the facts about its connection. An overflow connection that renews or revokes a
+ * lease is admitted in any case, because it is not a new client but has lost its member. */
 void exchange_introduce(struct call *call, struct http_conn *c, struct owners *owners)
 {
     if (!c) {
@@ -129,7 +131,8 @@ void exchange_reply(struct exchange *x)
     exchange_free(x);
 }
 
-/* A stream of etcd is cut, not ended: after a proper end, LavinMQ would not ask another member. */
+/* Closes the connection without ending the answer, and frees the exchange. A stream of etcd is not
+ * ended properly, because LavinMQ would then not ask another member. */
 void exchange_cut(void *exchange, const struct call_error *why)
 {
     struct exchange *x = exchange;
@@ -147,8 +150,9 @@ void exchange_hold(void *exchange)
     http_watch_end(x->request);
 }
 
-/* A contestant or a watcher that has closed its side counts as gone, as it does while it waits.
- * Otherwise raftd would encode a value of up to 1 MiB for each client that has left. */
+/* Returns true if another message may be sent to the client now. A lock candidate or watcher that
+ * has closed its side counts as gone, as it does while it waits. Otherwise raftd would encode a
+ * value of up to 1 MiB for each client that has left. */
 bool exchange_has_room(void *exchange)
 {
     const struct exchange *x = exchange;
@@ -182,7 +186,8 @@ static const ProtobufCMessage *keep(struct pool *pool, const ProtobufCMessage *m
     return copy;
 }
 
-/* Takes `parts`, which has all of the message but its outermost struct. */
+/* Queues a large message, to be encoded as fast as the client reads. Takes ownership of the pool
+ * `parts`, which holds all of the message but its outermost struct. */
 static void add_to_backlog(struct exchange *x, const ProtobufCMessage *message, bool is_stream,
                            struct pool *parts)
 {
@@ -193,7 +198,7 @@ static void add_to_backlog(struct exchange *x, const ProtobufCMessage *message, 
         .pool = pool_take(parts),
         .size = size + (is_stream ? strlen(JSON_RESULT_BEGIN JSON_RESULT_END) : 0),
         .is_stream = is_stream};
-    item->pool.spare = NULL; /* it may outlive the engine */
+    item->pool.spare = NULL; /* the pool may outlive the engine */
     transcoder_begin(&item->json, keep(&item->pool, message));
     item->memory = item->pool.size + min_u64(size, VALUES_COUNTED);
     STAILQ_INSERT_TAIL(&x->backlog, item, link);
@@ -204,7 +209,8 @@ static void add_to_backlog(struct exchange *x, const ProtobufCMessage *message, 
     }
 }
 
-/* Appends a small message to the body. False: it went to the backlog, and the body is empty. */
+/* Appends a small message to the body as JSON, and returns true. A large one goes to the backlog
+ * instead; the body is then empty, and the result is false. */
 static bool encode(struct exchange *x, const ProtobufCMessage *message, bool is_stream)
 {
     struct transcoder json;
@@ -255,7 +261,8 @@ static void send_more(struct exchange *x)
     }
 }
 
-/* Each one that has sent goes to the end of the list, where it has no room any more. */
+/* Sends more of the backlogs, up to one turn's share. An exchange that has sent moves to the end of
+ * the list, and is skipped there because its connection is full. */
 void exchanges_send(struct exchange_shared *shared)
 {
     struct share share = {0};
@@ -357,8 +364,9 @@ bool exchange_is_patroni(const struct exchange *x)
     return agent && strncmp(agent, name, strlen(name)) == 0;
 }
 
-/* Patroni tries another member only if the connection fails, and so may other clients. A removed
- * node will never serve them. But LavinMQ has to understand "no leader". */
+/* Returns true if the connection should be broken off after this error, because Patroni, and
+ * perhaps other clients, try another member only if the connection fails. This applies on a removed
+ * node, and to a 503 for Patroni. LavinMQ, in contrast, has to get "no leader" intact. */
 static bool breaks_off(const struct exchange *x, const struct call_error *error)
 {
     return !x->is_streaming &&

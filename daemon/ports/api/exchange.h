@@ -1,5 +1,5 @@
-/* exchange.h - one HTTP request of the [api] port, and the sinks for etcd's calls. For this
- * directory only. */
+/* exchange.h - an exchange is one HTTP request of the [api] port with its answer. Its sinks turn
+ * the results of calls into HTTP. For this directory only. */
 #ifndef RAFTD_PORTS_API_EXCHANGE_H
 #define RAFTD_PORTS_API_EXCHANGE_H
 
@@ -12,106 +12,121 @@
 
 enum {
     GATEWAY_BODY_MAX = 2560 << 10,
-    GATEWAY_MESSAGES_MAX = 1024, /* in the body of a stream */
+    GATEWAY_MESSAGES_MAX = 1024, /* messages in the request body of a stream */
 };
 
 TAILQ_HEAD(exchanges, exchange);
 
-struct exchange_shared { /* by all exchanges of the port */
+struct exchange_shared { /* what all exchanges of the port share */
     struct http_server *server;
     struct calls *calls;
     struct entrance *entrance;
-    struct users *users; /* NULL: no credentials are needed */
+    struct users *users; /* NULL if no credentials are needed */
     struct owners *owners;
     struct api_stats *stats;
     struct cursor document; /* /v1/openapi.json */
     struct api_probes probes;
-    struct mem_cache blocks;  /* of exchanges */
-    struct buf body;          /* of the answer that is being built, or the next part of a stream */
-    struct exchanges sending; /* those with a backlog */
+    struct mem_cache blocks;  /* memory for struct exchange */
+    struct buf body;          /* the answer that is being built, or the next part of a stream */
+    struct exchanges sending; /* the exchanges that have a backlog */
 };
 
 struct exchange {
-    TAILQ_ENTRY(exchange) link; /* until the gateway has read it, and while it has a backlog */
+    TAILQ_ENTRY(exchange) link; /* queued until the gateway reads it, and while it has a backlog */
     struct exchange_shared *shared;
     struct http_request *request;
-    const struct etcd_method *method; /* NULL: the path is not a call of etcd */
-    struct call *call;                /* NULL: it has not begun, or has ended */
+    const struct etcd_method *method; /* NULL if the path is not a call of etcd */
+    struct call *call;                /* NULL before the call begins and after it ends */
     bool is_streaming;
-    bool is_held;           /* exchange_hold() */
-    bool is_raw, is_ndjson; /* under /v1/ */
+    bool is_held;           /* exchange_hold() was called */
+    bool is_raw, is_ndjson; /* formats of an answer under /v1/ */
     bool has_etag;          /* the answer names a revision of one key */
-    bool has_precondition;  /* its if_revision comes from a header */
+    bool has_precondition;  /* the write's condition comes from a header */
     int status;
-    const char *type; /* of the body. NULL: JSON, unless it is raw */
-    struct buf *body; /* the shared one. It is empty between the calls of a sink */
+    const char *type; /* Content-Type; NULL means JSON, or raw bytes with `is_raw` */
+    struct buf *body; /* the shared buffer, which is empty between the calls of a sink */
     /* Messages that are encoded as JSON only as fast as their client reads. A client sees no
      * difference: an answer has its Content-Length, and a message of a stream is one chunk. */
     STAILQ_HEAD(, backlog_item) backlog;
     size_t backlog_memory;
-    bool has_ended;  /* its call has, and the backlog is still being sent */
-    struct buf last; /* follows the backlog */
+    bool has_ended;  /* the call has ended, but the backlog is still being sent */
+    struct buf last; /* the bytes to send after the backlog */
 };
 
 struct exchange *exchange_new(struct exchange_shared *shared, struct http_request *request);
-void exchanges_send(struct exchange_shared *shared); /* a turn's share of the backlogs */
+/* Sends more of the large answers that wait in backlogs, up to one turn's share. */
+void exchanges_send(struct exchange_shared *shared);
 bool exchanges_have_work(const struct exchange_shared *shared);
 
 extern const struct sink exchange_v3;
-extern const struct sink exchange_v2; /* for a range of one key */
+extern const struct sink exchange_v2; /* answers a range of one key in the format of etcd v2 */
 
-void exchange_start(struct exchange *x, const struct user *user); /* its new call */
+/* Starts the exchange's new call in the engine, on behalf of `user`. */
+void exchange_start(struct exchange *x, const struct user *user);
 
-/* Tells a new call of either protocol about its connection, which may be NULL. */
+/* Gives a new call, of HTTP/1.1 or gRPC, the facts about its connection `c`, which may be NULL. */
 void exchange_introduce(struct call *call, struct http_conn *c, struct owners *owners);
 
-/* The parts that all sinks share. */
+/* Closes the client's connection without ending the answer, and frees the exchange. All sinks share
+ * this callback and the next three. */
 void exchange_cut(void *exchange, const struct call_error *why);
 void exchange_hold(void *exchange);
 bool exchange_has_room(void *exchange);
 bool exchange_fits(void *exchange, size_t size);
 
-void exchange_put(struct exchange *x, const char *type); /* sends the body as part of a stream */
-void exchange_reply(struct exchange *x); /* sends status and body, or ends the stream. Frees it */
+/* Sends `x->body` as the next part of a stream with the content type `type`. */
+void exchange_put(struct exchange *x, const char *type);
+/* Sends `x->status` and `x->body`, or ends the stream. Frees the exchange, at the latest when its
+ * backlog is sent. */
+void exchange_reply(struct exchange *x);
 void exchange_count(struct api_stats *stats, const struct call_error *error);
-/* Appends the error as the body of a call without a stream. Returns the status. */
+/* Appends the JSON body of an etcd error, for a call without a stream. Returns the HTTP status. */
 int exchange_put_error(struct etcd_status error, struct buf *out);
 
-/* v1_errors.c: the statuses and codes of errors under /v1/. */
+/* v1_errors.c: returns the HTTP status for a negative error code under /v1/. */
 int v1_error_status(int code);
-const char *v1_error_name(int code); /* as a client gets it */
+/* Returns the name that clients of /v1/ get for a negative error code. */
+const char *v1_error_name(int code);
 
-/* headers.c: the headers that change what a write means. Each is honoured or refused, because a
- * write that ignored it would overwrite a value, or store a part of one.
+/* headers.c: checks the headers that change what a POST, PUT or DELETE means, and passes all other
+ * requests. Each such header is honoured or refused, because a write that ignored it would
+ * overwrite a value, or store a part of one.
  *
- * Checks a POST, PUT or DELETE, and passes all other requests. If-Match and If-None-Match become
- * conditions of `conditional`. If that is NULL, If-Match and `If-None-Match: *` are refused.
- * Returns 0, or -RD_EINVALID with the reason appended to `why`. */
+ * If-Match and If-None-Match become conditions of `conditional`. If that is NULL, If-Match and
+ * `If-None-Match: *` are refused. Returns 0, or -RD_EINVALID with the reason appended to `why`. */
 int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why);
 
-/* probes.c: the paths that etcd has for checks and scrapers. */
+/* probes.c: one of the paths that etcd has for health checks and metrics scrapers. */
 struct probe {
     const char *path;
-    bool is_public;                                           /* it needs no user */
+    bool is_public;                                           /* needs no credentials */
     void (*put)(struct exchange *x, const struct user *user); /* sets status, type and body */
 };
-const struct probe *probe_find(const struct http_request *r); /* NULL: the path is another one */
+/* Returns the health or metrics path that the request asks for, or NULL if it has another path. */
+const struct probe *probe_find(const struct http_request *r);
 
 /* gateway.c */
-enum lane gateway_route(struct exchange *x); /* sets its method */
+/* Finds the etcd method of the request's path, and stores it in the exchange. Returns the lane in
+ * which the request waits for its turn. */
+enum lane gateway_route(struct exchange *x);
 void gateway_serve(struct exchange *x);
 int gateway_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out);
 
-/* v1_routes.c: raftd's own paths, a transport for native/ */
-const struct method *
-v1_find(const struct http_request *r);     /* NULL: its path and verb make no call */
-bool v1_refuse_verb(struct exchange *x);   /* false: no route has its path, so nothing was sent */
-bool v1_send_document(struct exchange *x); /* false: it asks for something else */
+/* v1_routes.c: returns the method of core/native/ for the request's path and verb under /v1/, or
+ * NULL if they make no call. */
+const struct method *v1_find(const struct http_request *r);
+/* Answers 405 with the verbs that the request's path allows. Returns false, and sends nothing, if
+ * no route has that path. */
+bool v1_refuse_verb(struct exchange *x);
+/* Answers a request for /v1/openapi.json. Returns false, and sends nothing, for any other
+ * request. */
+bool v1_send_document(struct exchange *x);
 void v1_start(struct entrance *entrance, struct exchange *x, const struct user *user);
 
 /* v1_reply.c */
 extern const struct sink exchange_v1;
-int v1_put_error(const struct call_error *error, struct buf *out); /* returns the status */
+/* Appends the JSON body of an error under /v1/, and returns its HTTP status. */
+int v1_put_error(const struct call_error *error, struct buf *out);
 
 bool exchange_is_patroni(const struct exchange *x);
 

@@ -1,4 +1,4 @@
-/* The transport for JSON: makes calls of HTTP requests. */
+/* The JSON gateway: turns HTTP requests into calls of the engine. */
 #include <string.h>
 
 #include "base/err.h"
@@ -8,7 +8,8 @@
 
 #define V2_KEYS "/v2/keys"
 
-/* The rest of the text, or NULL. */
+/* Returns the rest of `text` after `prefix`, or NULL if `text` is NULL or does not begin with
+ * it. */
 static const char *after(const char *prefix, const char *text)
 {
     return text && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
@@ -30,7 +31,8 @@ static void refuse(struct exchange *x, const struct sink *sink, enum etcd_failur
     sink->end(x, NULL, &error);
 }
 
-/* False: the request was refused. */
+/* Authenticates the client, and stores its user in `*out`, or NULL if none is needed. Returns false
+ * after refusing the request. */
 static bool identify(struct exchange *x, const struct sink *sink, const struct user **out)
 {
     const struct uuid cluster = calls_cluster(x->shared->calls);
@@ -57,7 +59,8 @@ static bool identify(struct exchange *x, const struct sink *sink, const struct u
     return !failure;
 }
 
-/* False: the request was refused. */
+/* Returns true if the request has the HTTP method `wanted`, for which HEAD and OPTIONS count as
+ * GET. Otherwise it answers 405 and returns false. */
 static bool has_verb(struct exchange *x, enum http_method wanted)
 {
     enum http_method verb = http_method(x->request);
@@ -76,8 +79,10 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
     return false;
 }
 
-/* Else any web page could write to loopback. A page whose host name was pointed at this address
- * sends neither header with a GET, so paths that read by GET also look at the client's name. */
+/* Returns true if the request comes from a browser. Such requests are refused, because any web page
+ * could otherwise write to loopback. A page whose host name was pointed at this address sends
+ * neither Origin nor Sec-Fetch-Site with a GET, so paths that read by GET also check the
+ * User-Agent. */
 static bool is_from_browser(const struct http_request *r)
 {
     const struct probe *probe = probe_find(r);
@@ -89,7 +94,8 @@ static bool is_from_browser(const struct http_request *r)
 
 /* ---- Calls ---- */
 
-/* LavinMQ writes its requests by hand, without the headers that libraries add. */
+/* Returns true if the client seems to be Patroni or LavinMQ, which switch to another member by
+ * themselves. LavinMQ is recognized by the lack of the headers that HTTP libraries add. */
 static bool moves_on(const struct exchange *x)
 {
     return exchange_is_patroni(x) ||
@@ -125,7 +131,8 @@ static int read_v2(const struct exchange *x, struct messages *out, struct buf *w
     return 0;
 }
 
-/* The last request has the memory of all. */
+/* Passes all parsed requests to the call, and ends its input. The last request owns the memory of
+ * all. */
 static void feed(struct call *call, const struct messages *requests)
 {
     static const struct pool none;
@@ -136,7 +143,8 @@ static void feed(struct call *call, const struct messages *requests)
     call_half_close(call);
 }
 
-/* The body of a client without credentials is not parsed. */
+/* Authenticates the client, parses the request with `read`, and starts the call. The body of a
+ * client without credentials is not parsed. */
 static void start(struct exchange *x, const struct sink *sink, request_reader *read)
 {
     const struct user *user;
@@ -211,7 +219,8 @@ static void send_probe(struct exchange *x, const struct probe *probe, const stru
     refuse(x, &exchange_v1, ETCD_TOO_MANY);
 }
 
-/* A scraper understands the 401 of /v1/, while etcd's calls get a 400. */
+/* Answers a health or metrics path, or refuses an unknown path. Missing credentials get the 401 of
+ * /v1/, which a scraper understands, and not the 400 of etcd's calls. */
 static void serve_probe(struct exchange *x)
 {
     const struct probe *probe = probe_find(x->request);

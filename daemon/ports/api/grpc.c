@@ -1,11 +1,11 @@
-/* The transport's share of a turn, and the time limits of its clients. */
+/* Runs the gRPC transport's share of a turn, and enforces the time limits of its clients. */
 #include "base/minmax.h"
 #include "core/call/calls.h"
 #include "ports/api/grpc_internal.h"
 
 enum { SWEEP_MS = 100 };
 
-/* Streams end faster than they begin, so a client that connects again finds room. */
+/* A turn may end more streams than it begins, so that a client that reconnects finds room. */
 static const struct share share_of_ends = {.more_steps = 3 * SHARE_STEPS};
 
 struct grpc *grpc_open(const struct grpc_config *config)
@@ -81,7 +81,8 @@ static mono_ms waited(struct rpc *r, enum flow flow, bool waits)
     return now - *since;
 }
 
-/* A stream may keep its window closed for ever, unless its memory is needed. */
+/* Returns how many ms the client may leave this rpc's output unread. A running stream may keep its
+ * window closed forever, unless its memory is needed or raftd is stopping. */
 static mono_ms patience_for_reader(const struct rpc *r)
 {
     const struct grpc *g = r->session->grpc;
@@ -92,8 +93,9 @@ static mono_ms patience_for_reader(const struct rpc *r)
     return r->has_status ? HTTP_STALL_MS : UINT64_MAX;
 }
 
-/* Whether its client is reading other answers. With many answers on a slow link, a round takes
- * seconds. That time counts against the client only if the memory is needed for other calls. */
+/* Returns true if the rpc's output waits only because its client is reading other answers. With
+ * many answers on a slow link, a round takes seconds. That time counts against the client only if
+ * the memory is needed for other calls. */
 static bool waits_for_turn(const struct rpc *r)
 {
     const struct session *s = r->session;
@@ -116,7 +118,8 @@ static void reset_slow_reader(struct rpc *r)
     rpc_reset(r);
 }
 
-/* If the share is used up, the next turn sweeps again. */
+/* Ends the rpc with `end` if the turn's share `ends` allows it. Otherwise the next turn sweeps
+ * again. */
 static void end_within(struct share *ends, struct rpc *r, void (*end)(struct rpc *r))
 {
     struct grpc *g = r->session->grpc;
@@ -128,7 +131,8 @@ static void end_within(struct share *ends, struct rpc *r, void (*end)(struct rpc
     }
 }
 
-/* False: it waits neither for its client nor for its deadline. */
+/* Ends the rpc if its deadline has passed or its client is too slow. Returns true if later sweeps
+ * have to check it, because it waits for its client or its deadline. */
 static bool sweep_rpc(struct rpc *r, struct share *ends)
 {
     const struct grpc *g = r->session->grpc;
@@ -146,8 +150,9 @@ static bool sweep_rpc(struct rpc *r, struct share *ends)
     return owes || r->is_ready || rpc_lacks_bytes(r) || (r->deadline && !r->has_status);
 }
 
-/* Clients spread their calls over all members that take connections. So a removed node takes none,
- * and no further call. A session that waits for nothing leaves the list until it is used again. */
+/* Checks the time limits of a session's rpcs, and advances its shutdown. A removed node sends all
+ * clients away, because clients spread their calls over all members that accept connections. A
+ * session that waits for nothing is not swept until it is used again. */
 static void sweep(struct session *s, struct share *ends)
 {
     struct grpc *g = s->grpc;
@@ -169,8 +174,8 @@ static void sweep(struct session *s, struct share *ends)
     g->sweep_at = mono_earlier(g->sweep_at, s->farewell_at);
 }
 
-/* The notice goes out before the end of any stream, so that its client resumes on another
- * member. */
+/* Makes the next turn sweep all sessions. A shutdown notice then goes out before any stream ends,
+ * so that the client resumes on another member. */
 void grpc_review(struct grpc *g)
 {
     struct session *s;

@@ -18,14 +18,14 @@ typedef const ProtobufCFieldDescriptor field;
 struct level { /* a message of which only some parts are encoded */
     struct level *outer;
     ProtobufCMessage *copy;
-    field *next; /* the field of the next part, or one before it */
+    field *next; /* the field of the next part, or an earlier field */
     size_t index;
 };
 
 struct walk {
     struct pool pool;
     struct level *level;
-    struct cursor then; /* comes after `ready` */
+    struct cursor then; /* the bytes that follow the parcel's `ready` */
     uint8_t piece[HEADER_MAX + GRPC_PIECE_MAX];
 };
 
@@ -95,7 +95,8 @@ static uint8_t *put_header(uint8_t *to, field *f, size_t size)
                       size);
 }
 
-/* Moves to the next part. There is one, as long as bytes are left. */
+/* Moves to the next part to encode, and returns the nesting level that has it. Such a part exists
+ * as long as bytes are left. */
 static struct level *advance(struct walk *w)
 {
     for (;;) {
@@ -113,7 +114,8 @@ static struct level *advance(struct walk *w)
     }
 }
 
-/* Returns the end of what it has put into `piece`. */
+/* Encodes the next part, or only its header if it is large, into `w->piece`. Returns the end of
+ * these bytes. */
 static uint8_t *encode_part(struct walk *w)
 {
     struct level *l = advance(w);
@@ -166,7 +168,7 @@ struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, ui
     }
     p->walk = pool_alloc(parts, sizeof *p->walk);
     p->walk->pool = pool_take(parts);
-    p->walk->pool.spare = NULL; /* it may outlive the engine */
+    p->walk->pool.spare = NULL; /* the pool may outlive the engine */
     p->walk->level = NULL;
     enter(p->walk, message);
     p->memory += p->walk->pool.size;
@@ -202,7 +204,7 @@ static const char too_many[] = "";
 
 struct value {
     uint64_t number;     /* of a varint */
-    struct cursor bytes; /* after a length */
+    struct cursor bytes; /* of a length-prefixed value */
     ProtobufCWireType type;
 };
 
@@ -241,7 +243,8 @@ static struct value read_value(struct cursor *c, uint64_t tag)
     return v;
 }
 
-/* These return NULL, or why the request is refused. `values` counts those of the whole request. */
+/* Returns NULL if `number` is a value of the field's enum, and otherwise why the request is
+ * refused. */
 
 static const char *check_enum(const ProtobufCFieldDescriptor *f, uint64_t number)
 {
@@ -250,6 +253,8 @@ static const char *check_enum(const ProtobufCFieldDescriptor *f, uint64_t number
                : "raftd: the request has an unknown value of an enum";
 }
 
+/* Checks a single or packed enum field. Returns NULL, or why the request is refused. `values`
+ * counts the values of the whole request. */
 static const char *check_enums(const ProtobufCFieldDescriptor *f, struct value v, uint32_t *values)
 {
     const char *why = v.type == PROTOBUF_C_WIRE_TYPE_VARINT ? check_enum(f, v.number) : NULL;
@@ -265,7 +270,8 @@ static const char *check_enums(const ProtobufCFieldDescriptor *f, struct value v
     return why;
 }
 
-/* protobuf-c would merge the two, and copy all of the first one for that. */
+/* Records the field in `seen`, and returns true if a field that is not repeated occurs for the
+ * second time. protobuf-c would merge the two messages, and copy all of the first one for that. */
 static bool is_repeated_wrongly(const ProtobufCMessageDescriptor *type,
                                 const ProtobufCFieldDescriptor *f, uint64_t *seen)
 {

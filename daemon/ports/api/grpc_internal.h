@@ -14,11 +14,11 @@
 #include "ports/api/grpc_codec.h"
 
 enum {
-    RPC_MEMORY = 4 << 10,    /* what an rpc takes with its stream and its call */
-    RPC_SMALL_MAX = 1 << 10, /* so much of a request or an answer passes even if memory is short */
+    RPC_MEMORY = 4 << 10,    /* estimated bytes of an rpc with its stream and its call */
+    RPC_SMALL_MAX = 1 << 10, /* bytes of a request or an answer that pass even if memory is short */
     RPC_UNREAD_MAX = 32 << 10, /* above this, a stream has no room for another message */
     RPC_INPUTS_MAX = 1024,     /* requests that wait for their handler */
-    SESSION_MEMORY = 64 << 10, /* each connection may take this much, whatever the others take */
+    SESSION_MEMORY = 64 << 10, /* each connection may use this much, whatever the others use */
 };
 
 enum flow { FLOW_IN, FLOW_OUT, FLOWS }; /* memory for requests, and for answers */
@@ -29,56 +29,56 @@ TAILQ_HEAD(rpcs, rpc);
 TAILQ_HEAD(sessions, session);
 
 struct rpc {
-    TAILQ_ENTRY(rpc) link; /* while its stream is open */
+    TAILQ_ENTRY(rpc) link; /* in session->streams, while its stream is open */
     TAILQ_ENTRY(rpc) ready;
     TAILQ_ENTRY(rpc) postponed;
     struct session *session;
-    int32_t id; /* of its stream; 0: that is closed */
+    int32_t id; /* of its stream; 0 once the stream is closed */
     bool is_ready, is_lasting;
     size_t memory[FLOWS];
-    mono_ms waits_since[FLOWS]; /* for the client, as a sweep has seen; 0: it does not */
-    mono_ms deadline;           /* by grpc-timeout; 0: none */
+    mono_ms waits_since[FLOWS]; /* when a sweep first saw it wait for the client; else 0 */
+    mono_ms deadline;           /* from the header grpc-timeout; 0 if there is none */
 
-    const struct etcd_method *method; /* NULL: the path is unknown */
-    nghttp2_rcbuf *token;             /* NULL: it has none */
+    const struct etcd_method *method; /* NULL if the path is unknown */
+    nghttp2_rcbuf *token;             /* the client's credentials; may be NULL */
     bool is_post, is_grpc, wants_leader;
 
-    struct fifo in;  /* bytes that are not a request yet */
-    size_t withheld; /* bytes that the window has not got back */
+    struct fifo in;  /* received bytes that are not decoded yet */
+    size_t withheld; /* received bytes not yet given back to the flow-control window */
     bool is_half_closed;
-    uint32_t requests; /* that the engine has not freed */
-    struct call *call; /* NULL: it has not begun, or has ended */
+    uint32_t requests; /* decoded requests that the engine has not freed */
+    struct call *call; /* NULL before the call begins and after it ends */
 
     STAILQ_HEAD(, parcel) out;
-    uint64_t round; /* the first one in which it may send */
+    uint64_t round; /* the first round in which it may send */
     bool has_headers;
     bool is_deferred;  /* nghttp2 does not ask it for data, because `out` was empty */
-    bool is_postponed; /* the same, because it waits for the next round */
+    bool is_postponed; /* nghttp2 does not ask it for data, because it waits for the next round */
     bool has_status;   /* nothing more is read, and nothing is added to `out` */
     unsigned code;
-    char *text; /* percent-encoded; NULL: none */
+    char *text; /* the status message, percent-encoded; may be NULL */
 };
 
 struct session {
     LIST_ENTRY(session) link, timed;
     TAILQ_ENTRY(session) ready;
-    struct sessions *queue; /* of `ready`; NULL: it is in none */
+    struct sessions *queue; /* the queue that `ready` links it into; may be NULL */
     struct grpc *grpc;
-    struct http_conn *conn; /* NULL: it is closed */
-    nghttp2_session *h2;    /* NULL: the connection and all its streams are closed */
+    struct http_conn *conn; /* NULL once the connection is closed */
+    nghttp2_session *h2;    /* NULL once the connection and all its streams are closed */
     struct fifo in;
-    bool is_broken;       /* it ends without a further frame */
-    bool is_timed;        /* the next sweep looks at it */
-    bool has_sent;        /* a part of an answer, since the last sweep */
+    bool is_broken;       /* the connection ends without a further frame */
+    bool is_timed;        /* the next sweep checks it */
+    bool has_sent;        /* it has sent a part of an answer since the last sweep */
     struct rpcs streams;  /* the oldest first */
-    uint32_t rpcs;        /* also those whose stream is closed */
-    uint32_t lasting;     /* its rpcs that may stay open for ever */
-    uint32_t streams_max; /* all rpcs that it may have */
+    uint32_t rpcs;        /* counts also the rpcs whose stream is closed */
+    uint32_t lasting;     /* counts its long-lived rpcs, which may stay open forever */
+    uint32_t streams_max; /* its current limit of rpcs */
     size_t memory[FLOWS];
     uint64_t round;
     struct rpcs postponed;
     enum farewell farewell;
-    mono_ms farewell_at; /* when it takes no more, even without the answer to its ping */
+    mono_ms farewell_at; /* when it stops accepting calls, even if its ping is unanswered */
 };
 
 struct grpc {
@@ -87,55 +87,70 @@ struct grpc {
     struct heap heap;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *option;
-    uint32_t lasting;     /* the sum of all sessions */
+    uint32_t lasting;     /* long-lived rpcs of all sessions */
     uint32_t streams_max; /* the limit of a session grows up to this */
     LIST_HEAD(, session) sessions, timed;
     struct sessions unread[LANES];
-    struct sessions closing; /* they have no connection, but still `h2` */
+    struct sessions closing; /* sessions that have lost their connection, but still have `h2` */
     struct rpcs ready[LANES];
     size_t memory[FLOWS];
     mono_ms sweep_at;
-    bool is_removed; /* this node, from its cluster */
+    bool is_removed; /* this node was removed from its cluster */
 };
 
-/* grpc_rpc.c: life and memory. */
+/* grpc_rpc.c: creates an rpc for the new stream `id`, and charges its memory to the session. */
 struct rpc *rpc_new(struct session *s, int32_t id);
-void rpc_closed(struct rpc *r);  /* its stream. It may be freed */
-void rpc_release(struct rpc *r); /* frees it if everything has ended */
+/* Cleans up after the rpc's stream has closed, and abandons its call. The rpc may be freed. */
+void rpc_closed(struct rpc *r);
+/* Frees the rpc if its stream, its call and its requests have all ended. */
+void rpc_release(struct rpc *r);
 void rpc_set_lasting(struct rpc *r);
 void session_time(struct session *s, bool is_timed);
-void session_wake(struct session *s); /* it has something to write */
+/* Schedules a write for the session, because it has something to send. */
+void session_wake(struct session *s);
 void rpc_set_ready(struct rpc *r, bool is_ready);
 void rpc_set_postponed(struct rpc *r, bool is_postponed);
 void rpc_charge(struct rpc *r, enum flow flow, size_t size);
 void rpc_refund(struct rpc *r, enum flow flow, size_t size);
 void rpc_drop_input(struct rpc *r, size_t size);
-void rpc_drop_output(struct rpc *r); /* its first message */
+/* Removes and frees the first message in the rpc's output queue. */
+void rpc_drop_output(struct rpc *r);
 bool grpc_is_crowded(const struct grpc *g, enum flow flow);
 bool session_has_memory(const struct session *s, enum flow flow, size_t more);
 
-/* grpc_reply.c: answers. All but the sink abandon a call that is still running. */
+/* grpc_reply.c: answers. The functions below end the rpc, and abandon a call that is still
+ * running. */
 extern const struct sink rpc_sink;
 void rpc_refuse(struct rpc *r, const struct call_error *error);
 void rpc_refuse_http(struct rpc *r, const char *status, const char *why);
 void rpc_cut(struct rpc *r, const char *why);
 void rpc_expire(struct rpc *r);
-void rpc_reset(struct rpc *r); /* drops what the client has not read */
-/* Call this when nghttp2 has nothing to send. False: no round has begun, so that stays true. */
+/* Resets the rpc's stream, which drops what the client has not read. */
+void rpc_reset(struct rpc *r);
+/* Begins the next round of sending, in which the postponed rpcs may send again. Call it when
+ * nghttp2 has nothing to send. Returns false if no round has begun, so that there is still nothing
+ * to send. */
 bool session_next_round(struct session *s);
 
-/* grpc_request.c: requests. */
+/* grpc_request.c: records one header of the rpc's request. */
 void rpc_header(struct rpc *r, nghttp2_rcbuf *name, nghttp2_rcbuf *value);
 void rpc_data(struct rpc *r, const uint8_t *data, size_t size);
-void rpc_step(struct rpc *r); /* refuses it, starts its call, or passes on its requests */
-bool rpc_lacks_bytes(const struct rpc *r); /* its client is within a request */
+/* Advances an rpc that has received something: refuses it, starts its call, or passes its requests
+ * to the running call. */
+void rpc_step(struct rpc *r);
+/* Returns true if the rpc waits for its client to complete a request. */
+bool rpc_lacks_bytes(const struct rpc *r);
 
-/* grpc_session.c: connections. */
+/* grpc_session.c: sets up nghttp2's callbacks and options, which all sessions share. */
 void sessions_init(struct grpc *g);
-void session_read(struct session *s);    /* a part of its bytes */
-void session_advance(struct session *s); /* takes the next step of its farewell */
-void session_release(struct session *s); /* without `h2`: frees it if it has no rpc */
-/* Of `closing`: closes one stream, or after the last one `h2`. Then it may be freed. */
+/* Passes the next slice of the session's received bytes to nghttp2. */
+void session_read(struct session *s);
+/* Takes the next step of a graceful shutdown: first the notice, and then the final GOAWAY. */
+void session_advance(struct session *s);
+/* Frees a session whose `h2` is already gone, unless it still has rpcs. */
+void session_release(struct session *s);
+/* Closes one stream of a session that has lost its connection, or its nghttp2 session if no stream
+ * is left. In that case the session may be freed. */
 void session_close_next(struct session *s);
 
 #endif

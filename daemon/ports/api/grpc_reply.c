@@ -1,5 +1,5 @@
-/* What an rpc sends: headers, messages, and its status. The code of the status decides what clients
- * repeat (docs/design/api.md). */
+/* What an rpc sends: headers, messages, and its status. The code of the status decides which calls
+ * clients retry (docs/design/api.md). */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +10,8 @@
 
 enum { TEXT_MAX = NODE_MESSAGE_SIZE + 16, LASTING = NGHTTP2_NV_FLAG_NO_COPY_VALUE };
 
-/* nghttp2 has no const in its fields, but only reads them. */
+/* Returns an HTTP/2 header for nghttp2. It drops the const of the strings, because nghttp2's fields
+ * have none, although it only reads them. */
 static nghttp2_nv header(const char *name, const char *value, unsigned flags)
 {
     nghttp2_nv nv = {.namelen = strlen(name),
@@ -44,7 +45,9 @@ static size_t put_status(nghttp2_nv to[2], const struct rpc *r)
 
 /* ---- Messages ---- */
 
-/* If the connection's window is closed, some rpcs may not have had their frame of this round. */
+/* Begins the next round, and resumes the postponed rpcs. Returns false if there are none, or if the
+ * connection's window is closed, because some rpcs may then not have had their frame of this
+ * round. */
 bool session_next_round(struct session *s)
 {
     struct rpc *r;
@@ -60,8 +63,8 @@ bool session_next_round(struct session *s)
     return true;
 }
 
-/* Fills one frame. nghttp2 asks the oldest stream until that has nothing, so an rpc that has had its
- * frame of this round gives nothing. */
+/* Fills one DATA frame of an rpc for nghttp2. nghttp2 asks the oldest stream until it has nothing
+ * left, so for fairness an rpc that has had its frame of this round is deferred. */
 static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room, uint32_t *flags,
                        nghttp2_data_source *source, void *session)
 {
@@ -94,8 +97,9 @@ static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room
     return r->is_deferred ? NGHTTP2_ERR_DEFERRED : (ssize_t)size;
 }
 
-/* A new answer does not join a round for whose end others wait: a steady flow of calls would keep
- * that round from ending. Only keepalives and revocations do, and they are the first in it. */
+/* Submits the response headers, and chooses the round in which the answer starts. If other rpcs
+ * wait for the next round, a new answer does, too, because a steady flow of calls would keep the
+ * current round from ending. Keepalives and revocations join the current round, and go first. */
 static void begin_answer(struct rpc *r)
 {
     static const nghttp2_extpri first = {.urgency = NGHTTP2_EXTPRI_URGENCY_HIGH};
@@ -162,7 +166,8 @@ static char *percent_encoded(struct heap *heap, const char *text)
     return encoded;
 }
 
-/* False: it has one already. */
+/* Sets the rpc's final status, drops its input, and abandons its call. Returns false if the rpc
+ * already has a status. */
 static bool set_status(struct rpc *r, struct etcd_status status)
 {
     if (r->has_status) {
@@ -189,7 +194,8 @@ static void send_only_status(struct rpc *r, const char *http_status)
     session_wake(r->session);
 }
 
-/* gRPC's own retry repeats no call that has got headers. */
+/* Ends the rpc with `status`. If a write may have been applied, UNAVAILABLE is sent after separate
+ * headers, because gRPC's own retry repeats no call that has received headers. */
 static void finish(struct rpc *r, struct etcd_status status, bool may_have_written)
 {
     if (!set_status(r, status)) {
@@ -235,7 +241,8 @@ void rpc_refuse_http(struct rpc *r, const char *status, const char *why)
     }
 }
 
-/* After CANCEL, Go would repeat a write. The messages go when the stream is closed. */
+/* Resets the stream with INTERNAL_ERROR, because after CANCEL, Go would repeat a write. The unsent
+ * messages are freed when the stream is closed. */
 void rpc_reset(struct rpc *r)
 {
     (void)set_status(r, (struct etcd_status){CODE_UNAVAILABLE, NULL});
@@ -246,7 +253,9 @@ void rpc_reset(struct rpc *r)
 
 /* ---- The sink ---- */
 
-/* At a refusal for a limit, a client would give up, although another member may have room. */
+/* Sends the answer or the error of a finished call. A long-lived call that hits a limit gets
+ * UNAVAILABLE, because after a refusal the client would give up, although another member may have
+ * room. */
 static void end(void *rpc, const void *answer, const struct call_error *error)
 {
     struct rpc *r = rpc;
@@ -270,7 +279,8 @@ static void end(void *rpc, const void *answer, const struct call_error *error)
     rpc_release(r);
 }
 
-/* Clients give up their watches at "no leader", so only those get it that have asked for it. */
+/* Ends an rpc whose call was aborted. Only clients that have asked for "no leader" get that error,
+ * because clients give up their watches when they see it. */
 static void cut(void *rpc, const struct call_error *why)
 {
     struct rpc *r = rpc;
@@ -292,7 +302,9 @@ static void hold(void *rpc)
     (void)rpc; /* a client that leaves is always noticed */
 }
 
-/* The answers to keepalives are small, and must not wait for the slow watches of others. */
+/* Returns true if the rpc may queue another message. While memory is short, only calls that are not
+ * held may, one message at a time: the answers to keepalives are small, and must not wait for the
+ * slow watches of others. */
 static bool has_room(void *rpc)
 {
     const struct rpc *r = rpc;
@@ -308,7 +320,7 @@ static bool fits(void *rpc, size_t size)
     const struct rpc *r = rpc;
 
     if (size > INT32_MAX) {
-        return r->call->kind != CALL_WRITE; /* send_message() tells a reader why */
+        return r->call->kind != CALL_WRITE; /* send_message() reports the reason to a reader */
     }
     return size <= RPC_SMALL_MAX || session_has_memory(r->session, FLOW_OUT, size);
 }

@@ -8,7 +8,7 @@
 #include "ports/api/grpc_codec.h"
 #include "ports/api/grpc_internal.h"
 
-enum { REQUEST_MEMORY = 2 << 10 }; /* the least that a pool takes */
+enum { REQUEST_MEMORY = 2 << 10 }; /* the least memory that a pool occupies */
 
 #define IS(vec, text) ((vec).len == sizeof(text) - 1 && memcmp((vec).base, text, (vec).len) == 0)
 
@@ -24,8 +24,9 @@ static void refuse(struct rpc *r, enum etcd_failure failure, const char *why)
 
 enum { RPC_GRACE_MS = 100 };
 
-/* Up to 8 digits and a unit; 0 for other text. Go repeats even a write if it learns of the end from
- * the server, so raftd is a little later than the client's own timer. */
+/* Parses a grpc-timeout header (up to 8 digits and a unit) into ms, and returns 0 if it is invalid.
+ * The result is a little longer than the client's own timer, because Go repeats even a write if the
+ * server reports the deadline first. */
 static mono_ms timeout_of(nghttp2_vec text)
 {
     static const char units[] = "HMSmun";
@@ -69,7 +70,7 @@ void rpc_data(struct rpc *r, const uint8_t *data, size_t size)
 {
     bool fits = r->in.size + size <= RPC_SMALL_MAX || session_has_memory(r->session, FLOW_IN, size);
 
-    if (!fits && r->call) { /* at a refusal, the client would give up all its watches */
+    if (!fits && r->call) { /* after a refusal, the client would give up all its watches */
         rpc_cut(r, "too many requests are open: try again");
     } else if (!fits) {
         refuse(r, ETCD_TOO_MANY, NULL);
@@ -88,7 +89,8 @@ static bool takes_many(const struct rpc *r)
     return r->method->method.flags & METHOD_MANY;
 }
 
-/* Of the first request, with its prefix. */
+/* Returns the size of the first request in the input, including its prefix. Returns only the size
+ * of the prefix while that is incomplete. */
 static size_t size_needed(const struct rpc *r)
 {
     uint32_t size = 0;
@@ -122,7 +124,7 @@ static void refuse_form(struct rpc *r)
     }
 }
 
-struct receipt { /* lies in the pool of a request */
+struct receipt { /* lies in a request's pool, to refund its memory when that is freed */
     struct rpc *rpc;
     size_t memory;
 };
@@ -140,7 +142,8 @@ static void request_freed(void *receipt)
     rpc_release(r);
 }
 
-/* The first request, which is complete. NULL: the rpc was refused. */
+/* Decodes the first request in the input, which must be complete, into a new `pool`. Returns NULL
+ * after refusing the rpc. */
 static void *take_request(struct rpc *r, struct pool *pool)
 {
     size_t size = size_needed(r);
@@ -172,7 +175,8 @@ static void open_window(struct rpc *r)
     r->withheld = 0;
 }
 
-/* The window stays closed while a complete request waits. request_freed() makes the rpc ready again. */
+/* Passes the complete requests in the input to the running call. If a limit holds one back, the
+ * stream's window stays closed until request_freed() makes the rpc ready again. */
 static void feed(struct rpc *r)
 {
     struct pool pool;
@@ -211,7 +215,8 @@ static void refuse_method(struct rpc *r)
     }
 }
 
-/* NULL: it needs no user, or the rpc was refused. */
+/* Authenticates the rpc's client and returns its user. Returns NULL if no user is needed, or after
+ * refusing the rpc. */
 static const struct user *identify(struct rpc *r)
 {
     const struct users *users = *r->session->grpc->config.users;
@@ -274,7 +279,8 @@ static void start(struct rpc *r, const struct user *user)
     }
 }
 
-/* A client without credentials is refused before it has sent its request. */
+/* Refuses the rpc, starts its call, or passes its requests on. A client without credentials is
+ * refused before it has sent its request. */
 void rpc_step(struct rpc *r)
 {
     const struct user *user = NULL;

@@ -1,4 +1,4 @@
-/* The life of an rpc, and the memory that it takes. */
+/* Creates and frees rpcs, and accounts for their memory. */
 
 #include "base/minmax.h"
 #include "core/call/calls.h"
@@ -71,7 +71,7 @@ void rpc_drop_output(struct rpc *r)
     parcel_free(&r->session->grpc->heap, p);
 }
 
-/* ---- Life ---- */
+/* ---- Creating, queuing and freeing ---- */
 
 struct rpc *rpc_new(struct session *s, int32_t id)
 {
@@ -85,8 +85,9 @@ struct rpc *rpc_new(struct session *s, int32_t id)
     return r;
 }
 
-/* A client queues the calls above the connection's limit. So that limit grows only with the streams
- * that never end, and a burst of short calls waits at the client instead of being refused. */
+/* Marks the rpc as long-lived, and doubles the connection's limit of streams if more than half of
+ * it is used by such rpcs. A client queues the calls above that limit. So a burst of short calls,
+ * which does not raise it, waits at the client instead of being refused. */
 void rpc_set_lasting(struct rpc *r)
 {
     struct session *s = r->session;

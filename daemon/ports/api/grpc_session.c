@@ -1,7 +1,7 @@
 /* A connection of HTTP/2: nghttp2's session, its callbacks, and the end of the connection.
  *
  * nghttp2 gets the bytes in slices, within a share of the turn, and only while few of its frames
- * wait to be sent. So a flood of frames takes neither the loop nor the memory. */
+ * wait to be sent. So a flood of frames can neither block the loop nor exhaust the memory. */
 #include <string.h>
 
 #include "base/check.h"
@@ -13,9 +13,10 @@ enum { CLOSED_AT_ONCE = SESSION_MEMORY / RPC_MEMORY };
 
 static const uint8_t last_ping[8] = {'s', 't', 'o', 'p', 'p', 'i', 'n', 'g'};
 
-/* ---- The farewell ---- */
+/* ---- Graceful shutdown ---- */
 
-/* The answer to the ping comes after all calls that the client began before it knew. */
+/* Sends the shutdown notice or, at the second call, the final GOAWAY. A ping lies between the two,
+ * and its answer comes after all calls that the client began before it saw the notice. */
 void session_advance(struct session *s)
 {
     if (s->farewell == STAYS) {
@@ -51,7 +52,8 @@ static int on_begin_headers(nghttp2_session *h2, const nghttp2_frame *frame, voi
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
 
-/* nghttp2 limits the size of headers, and an rpc keeps only its token. */
+/* Passes a request header to its rpc. No size check is needed, because nghttp2 limits the size of
+ * headers, and an rpc keeps only its token. */
 static int on_header(nghttp2_session *h2, const nghttp2_frame *frame, nghttp2_rcbuf *name,
                      nghttp2_rcbuf *value, uint8_t flags, void *session)
 {
@@ -65,7 +67,8 @@ static int on_header(nghttp2_session *h2, const nghttp2_frame *frame, nghttp2_rc
     return 0;
 }
 
-/* Only the window of a stream is ever withheld, so that one call does not block the others. */
+/* Passes received data to its rpc, and reopens the connection's window at once. Only the window of
+ * a stream is ever withheld, so that one call does not block the others. */
 static int on_data(nghttp2_session *h2, uint8_t flags, int32_t id, const uint8_t *data, size_t size,
                    void *session)
 {
@@ -98,8 +101,9 @@ static int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *sessi
     return 0;
 }
 
-/* A ping would overtake the notice if both were submitted together. A client that is still sending
- * learns that it can stop. */
+/* Sends the ping after the shutdown notice has left, because it would overtake the notice if both
+ * were submitted together. After the end of an answer, it resets the stream of a client that is
+ * still sending, so that the client stops. */
 static int on_frame_sent(nghttp2_session *h2, const nghttp2_frame *frame, void *session)
 {
     const struct session *s = session;
@@ -126,7 +130,7 @@ static int on_stream_closed(nghttp2_session *h2, int32_t id, uint32_t code, void
     return 0;
 }
 
-/* NULL if the library at run time is too old to have this limit. */
+/* A weak reference, which is NULL if the nghttp2 at run time is too old to have this limit. */
 static void set_glitch_rate_limit(nghttp2_option *option, uint64_t burst, uint64_t rate)
     __attribute__((weakref("nghttp2_option_set_glitch_rate_limit")));
 
@@ -141,7 +145,8 @@ void sessions_init(struct grpc *g)
     nghttp2_session_callbacks_set_on_stream_close_callback(g->callbacks, on_stream_closed);
     rd_assert(nghttp2_option_new(&g->option) == 0);
     nghttp2_option_set_no_auto_window_update(g->option, 1);
-    /* Its checks refuse the :authority of Go, which can be a socket's path or a list of URLs. */
+    /* nghttp2's HTTP checks refuse the :authority of Go, which can be a socket's path or a list of
+     * URLs. */
     nghttp2_option_set_no_http_messaging(g->option, 1);
     nghttp2_option_set_no_closed_streams(g->option, 1);
     nghttp2_option_set_stream_reset_rate_limit(g->option, GRPC_RESETS, GRPC_RESETS);
@@ -172,7 +177,7 @@ static void *h2_realloc(void *block, size_t size, void *heap)
     return heap_realloc(heap, block, size);
 }
 
-/* ---- Bytes that come and go ---- */
+/* ---- Input and output ---- */
 
 static void enter_line(struct session *s, struct sessions *queue)
 {
@@ -180,7 +185,9 @@ static void enter_line(struct session *s, struct sessions *queue)
     TAILQ_INSERT_TAIL(queue, s, ready);
 }
 
-/* A keepalive of a quiet client does not wait behind the floods of others. */
+/* Queues a session that has input for reading, unless too many of its frames are unsent. Little
+ * input goes to the urgent lane, so that a quiet client's keepalive does not wait behind the floods
+ * of others. */
 static void line_up(struct session *s)
 {
     bool is_ready =
@@ -219,7 +226,8 @@ void session_read(struct session *s)
     session_wake(s);
 }
 
-/* The size of the next frame. 0: there is none; below 0: the session has failed. */
+/* Gets the next bytes to send from nghttp2, and returns their size. Returns 0 if there are none,
+ * and a negative value if the session has failed. */
 static ssize_t next_frame(struct session *s, const uint8_t **frame)
 {
     ssize_t size = nghttp2_session_mem_send(s->h2, frame);
@@ -242,7 +250,7 @@ static bool on_write(void *session, struct buf *out, size_t room)
            (size == 0 && (nghttp2_session_want_read(s->h2) || nghttp2_session_want_write(s->h2)));
 }
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
 static void *on_open(void *grpc, struct http_conn *conn)
 {
@@ -298,8 +306,9 @@ void session_close_next(struct session *s)
     session_release(s);
 }
 
-/* Closes as many streams as a connection may have while memory is short. The others wait for their
- * share of a turn. So the limit of the memory also bounds `closing`. */
+/* Handles the end of the session's connection. It closes at once as many streams as a connection
+ * may have while memory is short, and leaves the others to later turns. So the memory limit also
+ * bounds `closing`. */
 static void on_closed(void *session)
 {
     struct session *s = session;

@@ -18,8 +18,8 @@ static bool is_named(const struct http_field *h, const char *name)
 
 /* ---- Conditions ---- */
 
-/* The ETag of a key is its mod_revision in quotes, which a shell may have removed. 0: no key has
- * this tag. */
+/* Returns the revision in an ETag, or 0 if no key can have this tag. The ETag of a key is its
+ * mod_revision in quotes, which a shell may have removed. */
 static uint64_t revision_of(const char *tag, size_t size)
 {
     const size_t quote = size > 1 && tag[0] == '"' && tag[size - 1] == '"';
@@ -33,8 +33,9 @@ static uint64_t revision_of(const char *tag, size_t size)
     return units_parse_number(digits, 1, INT64_MAX, &revision) ? 0 : revision;
 }
 
-/* Adds to `tags`, because several headers of one name are one list. A weak tag counts only for
- * If-None-Match (RFC 9110, 13.1). Some clients put the * into quotes. */
+/* Parses a list of ETags and adds them to `tags`, because several headers of one name form one
+ * list. Returns NULL, or advice if there are too many. A weak tag counts only for If-None-Match
+ * (RFC 9110, 13.1). Some clients put the * into quotes. */
 static const char *take_tags(const char *list, bool takes_weak, struct admin_tags *tags)
 {
     tags->is_given = true;
@@ -65,7 +66,8 @@ static struct admin_conditions *conditions_of(struct admin_request *r)
 
 /* ---- The body and the method ---- */
 
-/* Clients also name character sets in Content-Encoding. Those leave the body as it is. */
+/* Returns true if a Content-Encoding header names a known coding, such as gzip. Other words are
+ * ignored, because some clients name a character set there, which leaves the body as it is. */
 static bool has_coding(const char *list)
 {
     static const char *const codings[] = {
@@ -103,7 +105,8 @@ static bool overrides_method(const struct http_field *h, enum http_method method
 
 /* ---- A request ---- */
 
-/* Returns the advice if the header is refused. */
+/* Checks one header of a write, and adds its conditions to `conditional`. Returns NULL, or the
+ * advice for the client if the header is refused. */
 static const char *take(struct http_request *r, const struct http_field *h,
                         struct admin_request *conditional)
 {

@@ -12,10 +12,11 @@ enum { FIELDS_MAX = 16 };
 
 typedef ProtobufCFieldDescriptor field;
 
-/* Nested messages wait in a list until they are filled in, so nothing is recursive. */
+/* The state of the parser. Nested messages wait in a list until they are filled in, so nothing is
+ * recursive. */
 struct reader {
     struct pool *pool;
-    struct pool work; /* for what the messages do not keep */
+    struct pool work; /* temporary memory, which the messages do not keep */
     struct buf *why;
     uint32_t depth; /* of the message that is being read */
     struct unread {
@@ -26,7 +27,7 @@ struct reader {
     } *unread;
 };
 
-/* ---- One value. Reading returns false if it is not of the field's type ---- */
+/* ---- One value. The read functions return false if it is not of the field's type ---- */
 
 static char *text_of(struct pool *pool, const struct token *value)
 {
@@ -116,7 +117,7 @@ static const char *const expected[] = {[PROTOBUF_C_TYPE_INT64] = "a whole number
 
 /* ---- Messages ---- */
 
-/* In its proto form, or in lowerCamel. */
+/* Returns true if `name` is the field's name, in its proto form or in lowerCamel. */
 static bool is_name_of(const field *f, const struct token *name)
 {
     const char *p = f->name;
@@ -156,7 +157,8 @@ static bool read_field(struct reader *r, const field *f, const struct token *val
     return true;
 }
 
-/* In the order of the fields, so the last field of a oneof counts. */
+/* Fills one message from its JSON object, and returns 0 or a negative code. It reads in the order
+ * of the message's fields, so the last field of a oneof wins. */
 static int read_fields(struct reader *r, const struct unread *u)
 {
     const ProtobufCMessageDescriptor *type = u->message->descriptor;

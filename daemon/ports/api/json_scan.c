@@ -64,7 +64,8 @@ static bool add(struct scan *s, enum token_type type, const void *text, size_t s
 
 /* ---- Strings ---- */
 
-/* The XXXX of \uXXXX. 0: it is something else. */
+/* Reads the four hexadecimal digits of a \uXXXX escape, and returns their value, or 0 if they are
+ * invalid. */
 static uint32_t read_unit(struct cursor *in)
 {
     static const char digits[] = "0123456789abcdef";
@@ -82,7 +83,7 @@ static uint32_t read_unit(struct cursor *in)
     return unit;
 }
 
-/* The character of the escape after a backslash. 0: there is none. */
+/* Reads the escape after a backslash, and returns its code point, or 0 if it is invalid. */
 static uint32_t read_escape(struct cursor *in)
 {
     static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
@@ -115,7 +116,8 @@ static size_t put_utf8(uint32_t c, uint8_t *to)
     return more + 1;
 }
 
-/* No escape is shorter than its character. */
+/* Adds a string token with the escapes in `in` decoded, and returns false if one is invalid. The
+ * result fits into the size of `in`, because no escape is shorter than its character. */
 static bool add_unescaped(struct scan *s, struct cursor in)
 {
     uint8_t *text = pool_alloc(s->pool, in.left);
@@ -134,7 +136,8 @@ static bool add_unescaped(struct scan *s, struct cursor in)
     return add(s, TOKEN_STRING, text, size);
 }
 
-/* After its first quote. */
+/* Scans a string whose opening quote was already read, and adds its token. Returns false if it is
+ * invalid. */
 static bool scan_string(struct scan *s)
 {
     const uint8_t *begin = s->text.data;
@@ -209,10 +212,10 @@ static bool scan_scalar(struct scan *s)
     return scan_number(s);
 }
 
-/* ---- Objects and arrays. The `span` of an open one is the position of the one around it ---- */
+/* ---- Objects and arrays. While one is open, its `span` is the index of the enclosing one ---- */
 
 struct nest {
-    uint32_t open; /* position of the innermost */
+    uint32_t open; /* index of the innermost open object or array */
     uint32_t depth;
 };
 
@@ -241,7 +244,7 @@ static bool begin_value(struct scan *s, struct nest *n)
     return count_value(s);
 }
 
-/* Ends the innermost object or array, or begins its next value. */
+/* Ends the innermost object or array, or begins its next value. Returns false on an error. */
 static bool go_on(struct scan *s, struct nest *n)
 {
     struct token *open = &s->tokens[n->open];

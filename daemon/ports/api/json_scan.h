@@ -21,22 +21,23 @@ enum token_type {
 
 struct token {
     enum token_type type;
-    uint32_t span;    /* it and all tokens within it */
+    uint32_t span;    /* the number of tokens of this value, including nested ones */
     size_t size;      /* bytes of `text`; the members or items of an object or array */
     const char *text; /* of a string or number, without a NUL */
 };
 
 struct scan {
-    struct cursor text;   /* borrowed by the tokens */
-    struct pool *pool;    /* gets the tokens */
-    uint32_t values_left; /* each comma and each opening bracket takes one */
+    struct cursor text;   /* the remaining input; the tokens point into it */
+    struct pool *pool;    /* memory for the tokens */
+    uint32_t values_left; /* a limit; each comma and each opening bracket uses one */
     const char *problem;  /* what is wrong at `text` */
     struct token *tokens;
     uint32_t count, capacity;
 };
 
-bool scan_has_more(struct scan *s); /* skips white space */
-/* Reads the next value into `tokens`. 0; -RD_ETOO_LARGE; or -RD_EINVALID with a `problem`. */
+bool scan_has_more(struct scan *s); /* Skips white space, and returns true if any input is left. */
+/* Splits the next JSON value into `s->tokens`. Returns 0, -RD_ETOO_LARGE, or -RD_EINVALID with the
+ * reason in `s->problem`. */
 int scan_value(struct scan *s);
 
 #endif

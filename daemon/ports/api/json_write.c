@@ -9,8 +9,9 @@
 #include "ports/api/json.h"
 
 enum {
-    STEP_MAX = 128,         /* bytes of a name, a number and their signs */
-    PIECE_BYTES = 12 << 10, /* of a long value at once. A multiple of 3, so it needs no padding */
+    STEP_MAX = 128, /* bytes of a name, a number and their punctuation */
+    /* of a long value at once; a multiple of 3, so base64 needs no padding */
+    PIECE_BYTES = 12 << 10,
 };
 
 typedef ProtobufCFieldDescriptor field;
@@ -111,7 +112,7 @@ static void write_value(struct transcoder *t, const field *f, const void *from, 
 
 /* ---- Messages ---- */
 
-/* How many values of the field are written. */
+/* Returns how many values of the field are written as JSON, which is 0 for a default value. */
 static size_t count_of(const field *f, const char *message)
 {
     const void *quantifier = message + f->quantifier_offset, *value = message + f->offset;
@@ -136,7 +137,8 @@ static size_t count_of(const field *f, const char *message)
     return word != 0;
 }
 
-/* Moves to the field that has the next value. NULL: the message has no more. */
+/* Moves to the field that has the next value and returns it, or NULL at the end of the message. It
+ * closes a finished array in `out`. */
 static const field *find_next(struct transcoder_place *at, struct buf *out)
 {
     const ProtobufCMessageDescriptor *type = at->message->descriptor;

@@ -1,4 +1,4 @@
-/* The paths that etcd has for checks and scrapers. */
+/* The paths that etcd has for health checks and metrics scrapers. */
 #include <string.h>
 
 #include "core/call/calls.h"
@@ -25,7 +25,8 @@ static void put_live(struct exchange *x, const struct user *user)
     buf_put_str(x->body, "ok\n");
 }
 
-/* A ready node may still refuse etcd's calls, which need level 2. */
+/* Builds the answer to /readyz. A node that is otherwise ready gets 503 if it still refuses etcd's
+ * calls, which need level 2. */
 static void put_ready(struct exchange *x, const struct user *user)
 {
     const struct api_probes *p = &x->shared->probes;
@@ -40,7 +41,8 @@ static void put_ready(struct exchange *x, const struct user *user)
     }
 }
 
-/* The names of locks and jobs may lie outside a user's prefix. */
+/* Builds the answer to /metrics. A user with a prefix gets no names of locks and jobs, because they
+ * may lie outside that prefix. */
 static void put_metrics(struct exchange *x, const struct user *user)
 {
     const struct api_probes *p = &x->shared->probes;

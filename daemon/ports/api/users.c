@@ -27,7 +27,8 @@ struct users {
     uint32_t count, capacity;
 };
 
-/* The next line with this name after `last`, which may be NULL. */
+/* Returns the next user with this name after `last`, or NULL. If `last` is NULL, the search starts
+ * at the beginning. */
 static const struct user *find_next(const struct users *users, const struct user *last,
                                     const char *name, size_t size)
 {
@@ -90,7 +91,7 @@ static FILE *open_private(const char *path, struct buf *errors)
     return file;
 }
 
-/* NULL, or what is wrong. */
+/* Parses one line of the file, and adds its user to the list. Returns NULL, or an error message. */
 static const char *add_line(struct users *users, const struct text_line *line)
 {
     struct buf copy = BUF_INIT;
@@ -121,7 +122,8 @@ static const char *add_line(struct users *users, const struct text_line *line)
     return NULL;
 }
 
-/* Returns false if it has appended an error. */
+/* Reads the users file into `content`, provided that other local users have no access to it.
+ * Returns false after appending an error. */
 static bool read_private(const char *path, struct buf *content, struct buf *errors)
 {
     FILE *file = open_private(path, errors);

@@ -15,21 +15,24 @@
 
 struct users;
 
-/* 0, or -RD_ECONFIG with lines "FILE:LINE: what\n" appended to `errors`. */
+/* Reads the users file. Returns 0, or -RD_ECONFIG with lines "FILE:LINE: what\n" appended to
+ * `errors`. */
 int users_load(const char *path, struct buf *errors, struct users **out);
-void users_free(struct users *users); /* NULL is allowed */
+void users_free(struct users *users); /* Frees the list, which may be NULL. */
 bool users_equal(const struct users *a, const struct users *b);
 const struct user *users_all(const struct users *users, uint32_t *count);
-/* The user with the same line, or NULL. */
+/* Returns the user in `users` whose name, hash and prefix equal those of `user`, or NULL. */
 const struct user *users_find_same(const struct users *users, const struct user *user);
 
-/* NULL: the name or the secret is wrong. */
+/* Returns the user with this name and secret, or NULL if either is wrong. */
 const struct user *users_log_in(const struct users *users, const char *name, const char *secret);
 void users_put_token(const struct user *user, const struct uuid *cluster, struct buf *out);
-/* `credentials`: "Basic ...", a token, or NULL. */
+/* Finds the user for the credentials of a request, which are "Basic ...", a token, or NULL. Returns
+ * ETCD_OK with the user in `*out`, or the reason for the refusal. */
 enum etcd_failure users_identify(const struct users *users, const char *credentials,
                                  const struct uuid *cluster, const struct user **out);
-/* For the log: the name, if a user has it. Otherwise NULL, because it may be a secret. */
+/* Returns `name` in a form that may be logged: the name if a user has it, and otherwise NULL,
+ * because the text may be a secret. */
 const char *users_name(const struct users *users, const char *name);
 const char *users_name_in(const struct users *users, const char *credentials);
 

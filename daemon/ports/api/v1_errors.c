@@ -3,7 +3,8 @@
 #include "base/err.h"
 #include "ports/api/api.h"
 
-/* By status. If a code has several rows, a call that ends with it gets the one that is not special. */
+/* Sorted by status. If a code has several rows, a call that ends with it gets the one that is not
+ * special. */
 /* clang-format off */
 static const struct error {
     int status, code;

@@ -45,9 +45,9 @@ static int read_flag(const char *text, void *field)
 static const struct parameter {
     const char *name;
     enum http_value type;
-    int (*read)(const char *text, void *field); /* not 0: the text is wrong. NULL: it is a blob */
+    int (*read)(const char *text, void *field); /* returns nonzero for bad text; NULL for a blob */
     const char *expected;
-    size_t field, given; /* given: a bool that is set, too; 0: none */
+    size_t field, given; /* offsets of the value, and of a bool that is set with it (or 0) */
     const char *help;
 } parameters[V1_PARAMETERS] = {
     [V1_KEY] = {"key", BYTES, AT(request.key), 0,
@@ -194,7 +194,7 @@ int v1_query_read(const char *query, unsigned allowed, struct v1_query *out)
 
 static bool is_field_at(const char *body, const char *at, size_t size)
 {
-    static const char of_part[] = "name=\""; /* in a form with several parts */
+    static const char of_part[] = "name=\""; /* in a multipart form */
     size_t before = sizeof of_part - 1;
     const char *after = at + size;
 
@@ -205,7 +205,7 @@ static bool is_field_at(const char *body, const char *at, size_t size)
     return (at == body || strchr("?&{,\"'\n", at[-1])) && (*after == '=' || *after == ':');
 }
 
-/* Is this the whole JSON value at `at`? */
+/* Returns true if the JSON value at `at`, without its quotes, is exactly `text`. */
 static bool is_json_value(const char *at, const char *text)
 {
     const bool is_quoted = *at == '"';
@@ -215,7 +215,8 @@ static bool is_json_value(const char *at, const char *text)
     return size == strlen(text) && memcmp(at, text, size) == 0 && (!is_quoted || at[size] == '"');
 }
 
-/* Is the field at `at` null, or does the query have the same value? */
+/* Returns true if the body's field at `at` is null, or has the same value as that parameter in the
+ * query. */
 static bool adds_nothing(const char *at, const char *name, const char *query)
 {
     struct buf key = BUF_INIT, asked = BUF_INIT, value = BUF_INIT;

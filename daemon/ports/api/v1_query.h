@@ -1,6 +1,7 @@
 /* v1_query.h - reads the parameters of a path under /v1/. For this directory only.
  *
- * Each int is 0, or -RD_EINVALID or -RD_ETOO_LARGE with the reason in `out->why`. */
+ * Each function that returns an int returns 0, or -RD_EINVALID or -RD_ETOO_LARGE with the reason in
+ * `out->why`. */
 #ifndef RAFTD_PORTS_API_V1_QUERY_H
 #define RAFTD_PORTS_API_V1_QUERY_H
 
@@ -38,10 +39,11 @@ enum v1_parameter {
 
 struct http_parameter v1_query_describe(enum v1_parameter parameter);
 int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out);
-/* `allowed` has a bit for each parameter. Another one is refused: it may be a misspelt condition. */
+/* Parses a query string into `out`. `allowed` has a bit for each parameter that the path takes. Any
+ * other parameter is refused, because it may be a misspelt condition. */
 int v1_query_read(const char *query, unsigned allowed, struct v1_query *out);
-/* One of these parameters that the text names, as a form or JSON does, with a value that is
- * neither null nor that of the query. NULL: none. */
+/* Returns the name of an allowed parameter that appears in `body` as a form field or JSON member,
+ * with a value that is neither null nor the same as in the query. Returns NULL if there is none. */
 const char *v1_query_named_in(const char *body, const char *query, unsigned allowed);
 int v1_query_refuse(struct v1_query *out, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

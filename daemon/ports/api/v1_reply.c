@@ -26,7 +26,8 @@ int v1_put_error(const struct call_error *error, struct buf *out)
 
 /* ---- Streams ---- */
 
-/* `id`: the client has all changes up to this revision; or 0. */
+/* Appends the id line of a Server-Sent Event, unless `id` is 0. The id is the revision up to which
+ * the client has all changes. */
 static void put_id(struct exchange *x, uint64_t id)
 {
     if (id) {
@@ -34,7 +35,8 @@ static void put_id(struct exchange *x, uint64_t id)
     }
 }
 
-/* The JSON of the event follows. */
+/* Appends the header lines of a Server-Sent Event, or nothing for NDJSON. The caller appends the
+ * event's JSON. */
 static void begin_event(struct exchange *x, const char *name, uint64_t id)
 {
     if (!x->is_ndjson) {
@@ -49,7 +51,8 @@ static void end_event(struct exchange *x)
     buf_put_str(x->body, x->is_ndjson ? "\n" : "\n\n");
 }
 
-/* Only the last event of a revision has an id, so a client that resumes misses none. */
+/* Appends one event for each changed key. Only the last event of a revision has an id, so that a
+ * client that resumes misses none. */
 static void put_changes(struct exchange *x, const struct native_news *news)
 {
     const struct watch_event *end = news->events + news->events_count;
@@ -65,7 +68,8 @@ static void put_changes(struct exchange *x, const struct native_news *news)
     }
 }
 
-/* Without data, an EventSource takes the id and gives its application no event. */
+/* Appends a heartbeat with the current revision. As a Server-Sent Event it has no data, so an
+ * EventSource takes the id and gives its application no event. */
 static void put_heartbeat(struct exchange *x, const struct native_news *news)
 {
     if (!x->is_ndjson) {
@@ -79,7 +83,8 @@ static void put_heartbeat(struct exchange *x, const struct native_news *news)
     }
 }
 
-/* A stream does not begin before it has news, so that a first error gets its own status. */
+/* Sends the news of a watch to the client. The stream does not begin before there is news, so that
+ * an error at the start gets its own HTTP status. */
 static void message(void *exchange, const void *message)
 {
     const struct native_news *news = message;
@@ -149,7 +154,9 @@ static void end(void *exchange, const void *answer, const struct call_error *err
     exchange_reply(x);
 }
 
-/* A client that waits for a lock gets no status if it may still be in the line. */
+/* Ends an exchange whose call was aborted, with an error if it is a stream or this node was
+ * removed. Otherwise the connection is closed without a status, because a client that waits for a
+ * lock may still be in the queue. */
 static void cut(void *exchange, const struct call_error *why)
 {
     struct exchange *x = exchange;

@@ -1,4 +1,4 @@
-/* The table of the paths under /v1/. Makes calls of their requests. */
+/* The table of the paths under /v1/, and the code that turns their requests into calls. */
 #include <stdio.h>
 #include <string.h>
 
@@ -17,8 +17,8 @@ enum argument { NONE, KEY, ID, NAME, NAME_WATCHED };
 
 /* clang-format off */
 static const struct {
-    const char *shown;           /* in the manual */
-    enum v1_parameter parameter; /* that it is read as */
+    const char *shown;           /* the placeholder in the manual */
+    enum v1_parameter parameter; /* the parameter as which the argument is parsed */
     struct http_parameter described;
 } arguments[] = {
     [NONE] = {"", V1_PARAMETERS, {0}},
@@ -28,7 +28,7 @@ static const struct {
     [NAME_WATCHED] = {"NAME", V1_KEY, {0}},
 };
 
-/* A route that has the parameter takes the header, too. */
+/* Headers that stand in for a parameter. A route that has the parameter takes the header, too. */
 static const struct {
     enum v1_parameter parameter;
     struct http_parameter described;
@@ -46,17 +46,17 @@ static const struct {
 struct route {
     enum http_method verb;
     const char *path;
-    enum argument argument; /* the rest of the path */
-    enum native_op op;      /* NATIVE_OPS: it makes no call */
+    enum argument argument; /* what the rest of the path is */
+    enum native_op op;      /* NATIVE_OPS if the route makes no call */
     unsigned parameters;
     const char *(*check)(const struct admin_request *r); /* may be NULL */
 
-    /* The rest only describes it, as in struct http_operation. */
+    /* The remaining fields are only documentation, as in struct http_operation. */
     const char *id, *forms;
     short statuses[6]; /* of errors, besides those that each call can have */
     const char *help;
     const char *body, *lines;
-    unsigned required; /* of the parameters */
+    unsigned required; /* a bit for each required parameter */
 };
 
 static const char *check_changes(const struct admin_request *r)
@@ -142,7 +142,8 @@ static const struct route routes[] = {
      "getOpenApi", "Document", {0},
      .help = "Describes these paths in OpenAPI 3.0. It needs no credentials, and a browser may read it."},
 
-    /* Last, because the row without ?watch describes it. */
+    /* This row has to be last. It is not documented, because the row without ?watch describes
+     * it. */
     {HTTP_GET, "/v1/locks/", NAME_WATCHED, NATIVE_WATCH_HOLDER, P(WATCH), .check = native_check_name},
 };
 /* clang-format on */
@@ -213,7 +214,8 @@ bool api_operation_at(size_t index, struct http_operation *out)
 
 /* ---- Finding the route ---- */
 
-/* The rest of the request's path. NULL: the route has another path. */
+/* Returns the part of the request's path after the route's path, or NULL if the route does not
+ * match. */
 static const char *argument_of(const struct route *route, const struct http_request *r)
 {
     const char *path = http_path(r);
@@ -243,7 +245,8 @@ const struct method *v1_find(const struct http_request *r)
     return route && route->op != NATIVE_OPS ? &native_methods[route->op] : NULL;
 }
 
-/* It is the same on each node of a version, so it has no secret. Any client may ask, so the limit on
+/* Answers a request for the OpenAPI document, and returns false for any other request. The document
+ * is the same on each node of a version, so it has no secret. Any client may ask, so the limit on
  * unread answers applies. */
 bool v1_send_document(struct exchange *x)
 {
@@ -289,7 +292,8 @@ bool v1_refuse_verb(struct exchange *x)
 
 /* ---- Reading the request ---- */
 
-/* The body of the answer is still empty, and lends its memory. */
+/* Percent-decodes `text` and stores it in `out` as the value of `parameter`. Returns 0 or a
+ * negative code. The answer's body, which is still empty, serves as the buffer. */
 static int read_text(struct exchange *x, enum v1_parameter parameter, const char *text,
                      struct v1_query *out)
 {
@@ -311,7 +315,8 @@ static int read_value(struct http_request *r, struct v1_query *out)
     return 0;
 }
 
-/* `curl -X DELETE -d if_revision=7` would delete without its condition. */
+/* Returns -RD_EINVALID if the body of a DELETE names one of its parameters, and otherwise 0.
+ * Without this check, `curl -X DELETE -d if_revision=7` would delete without its condition. */
 static int refuse_parameters_in_body(const struct route *route, struct http_request *r,
                                      struct v1_query *out)
 {
@@ -377,7 +382,7 @@ void v1_start(struct entrance *entrance, struct exchange *x, const struct user *
         exchange_v1.end(x, NULL, &(struct call_error){.code = code, .why = query.why});
     } else {
         x->call = native_call(entrance, method, &query.request, &query.options, &exchange_v1, x);
-        x->call->needs_level_2 = true; /* even a stale read: the node may have no data yet */
+        x->call->needs_level_2 = true; /* even for a stale read: the node may have no data yet */
         exchange_start(x, user);
     }
     admin_request_done(&query.request);
