@@ -56,7 +56,8 @@ static struct msghdr message_of(struct client *c, struct iovec *bytes)
                            .msg_controllen = c->control_size};
 }
 
-/* The route to the client chooses the interface of the answer, which may not be that of the query. */
+/* Clears the interface index in the packet info of a query, so that the route to the client chooses
+ * the interface of the answer, which may differ from that of the query. */
 static void forget_interface(struct cmsghdr *info)
 {
     if (info) {
@@ -66,7 +67,8 @@ static void forget_interface(struct cmsghdr *info)
     }
 }
 
-/* A longer packet is cut: only its question counts. */
+/* Receives one packet and its sender, and returns false if there is none. A packet that is too long
+ * is truncated, because only its question matters. */
 static bool receive(int fd, struct client *c, struct dns_packet *packet)
 {
     *c = (struct client){
@@ -85,7 +87,8 @@ static bool receive(int fd, struct client *c, struct dns_packet *packet)
     return true;
 }
 
-/* If the answer cannot be sent now, it is lost, and the client asks again. */
+/* Sends the packet to the client, unless it is empty. If it cannot be sent now, it is lost, and the
+ * client asks again. */
 static void reply(struct client *c, struct dns_packet *packet)
 {
     struct iovec bytes = {.iov_base = packet->bytes, .iov_len = packet->size};
@@ -161,7 +164,7 @@ struct dns_stats dns_stats_get(const struct dns *d)
     return d->stats;
 }
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
 static void readable_cb(evutil_socket_t fd, short what, void *socket)
 {

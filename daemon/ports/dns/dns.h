@@ -20,19 +20,23 @@ struct dns_config {
     const char *listen[DNS_LISTEN_MAX]; /* "host:port" */
     bool shows_locks;
     void *server;
-    /* From dns_turn(). dns_answer() answers it, once, now or later. */
+    /* Called by dns_turn() for each query. It must call dns_answer() once, now or later. */
     void (*ask)(void *server, struct dns_query *query);
 };
 
-/* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. With a listen_count of 0 it does not
- * listen. */
+/* Opens the [dns] port, or no socket if listen_count is 0. Returns 0, or -RD_ENO_ADDRESS or
+ * -RD_ECONFIG after logging the reason. */
 int dns_open(struct event_base *base, const struct dns_config *config, struct dns **out);
-void dns_close(struct dns *d); /* NULL is allowed */
-void dns_turn(struct dns *d);  /* once per turn, outside callbacks */
+/* Answers the waiting queries with SERVFAIL, closes the sockets, and frees `d`, which may be
+ * NULL. */
+void dns_close(struct dns *d);
+/* Reads and handles the queries that have arrived. Call it once per turn, outside callbacks. */
+void dns_turn(struct dns *d);
 
-/* The name before .lock.raftd, in lower case. NULL: the query asks for the leader. */
+/* Returns the name of the lock that the query asks for, in lower case, or NULL if it asks for the
+ * leader. */
 const char *dns_lock_name(const struct dns_query *query);
-/* What follows "_tcp." or "_udp." at the start of the name, or NULL. */
+/* Returns what follows "_tcp." or "_udp." at the start of the name, or NULL. */
 const char *dns_after_protocol(const char *name);
 
 enum dns_finding {
@@ -42,19 +46,21 @@ enum dns_finding {
     DNS_FOUND,
 };
 
-struct dns_holder { /* of a lock, or the leader. All is borrowed, and only DNS_FOUND needs it */
+/* a lock's holder, or the leader. The data is borrowed, and only for DNS_FOUND */
+struct dns_holder {
     enum dns_finding finding;
     struct cursor value;
-    /* Of its member. "": not known. */
+    /* The name and addresses of the holder's member; "" if unknown. */
     const char *name;
     const char *address; /* "host:port" */
     const char *ip;      /* what that host resolves to */
 };
-void dns_answer(struct dns_query *query, const struct dns_holder *holder); /* frees the query */
+/* Sends the answer that describes `holder`, and frees the query. */
+void dns_answer(struct dns_query *query, const struct dns_holder *holder);
 
 struct dns_stats {
     uint64_t queries;
-    uint64_t failed; /* SERVFAIL */
+    uint64_t failed; /* answered with SERVFAIL */
 };
 struct dns_stats dns_stats_get(const struct dns *d);
 

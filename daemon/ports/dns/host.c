@@ -18,7 +18,8 @@ enum form {
     FORM_ADDRESS,   /* an IP address, or a host with a port or a scheme. The host may be empty */
 };
 
-/* The last label is no number, as it is in a version or a wrong IP address. */
+/* Returns true if the text is a valid host name. Its last label must not be a number, as it is in a
+ * version or a malformed IP address. */
 static bool is_name(const char *text)
 {
     for (;;) {
@@ -34,7 +35,7 @@ static bool is_name(const char *text)
     }
 }
 
-/* False: it is neither an IP address nor a name. */
+/* Stores `text` as the host, and returns false if it is neither an IP address nor a host name. */
 static bool set_host(struct dns_host *host, const char *text)
 {
     size_t size = strlen(text);
@@ -50,7 +51,8 @@ static bool set_host(struct dns_host *host, const char *text)
     return true;
 }
 
-/* Cuts a URL down to HOST or HOST:PORT. NULL: the text is no URL. */
+/* Truncates a URL in place and returns its HOST or HOST:PORT, or NULL if the text is not a URL.
+ * `*port` gets the default port of http or https, or else 0. */
 static char *authority_of(char *text, uint16_t *port)
 {
     char *start = text + strspn(text, LETTERS DIGITS "+-.:");
@@ -65,7 +67,8 @@ static char *authority_of(char *text, uint16_t *port)
     return user_end ? user_end + 1 : start;
 }
 
-/* Cuts off ":PORT" and the brackets of IPv6. Returns the host, or NULL. */
+/* Splits HOST[:PORT] in place, stores the port if there is one, and returns the host without the
+ * brackets of IPv6. Returns NULL if the port is invalid. */
 static char *split(char *text, uint16_t *port)
 {
     char *end = strchr(text, text[0] == '[' ? ']' : ':');
@@ -109,7 +112,8 @@ static enum form parse(struct cursor value, struct dns_host *out)
     return authority || host.port || host.ip_size ? FORM_ADDRESS : FORM_BARE_NAME;
 }
 
-/* Does it only say "the host on which I run"? */
+/* Returns true if the host in a holder's value only stands for the holder's own member: it is
+ * empty, a wildcard address, or the member's host or name. */
 static bool means_member(const struct dns_host *host, const struct dns_host *member,
                          const char *member_name)
 {

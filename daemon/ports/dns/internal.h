@@ -44,14 +44,15 @@ void dns_put_name(struct buf *out, const char *name);
 /* ---- host.c: the host and the port at which clients find a holder. Threads: any ---- */
 
 struct dns_host {
-    char text[DNS_NAME_MAX + 1]; /* an IP address or a valid name; "": not known */
+    char text[DNS_NAME_MAX + 1]; /* an IP address or a valid name; "" if unknown */
     uint8_t ip[16];
-    uint8_t ip_size; /* 4 or 16; 0: it is a name */
-    uint16_t port;   /* 0: not known */
+    uint8_t ip_size; /* 4 or 16; 0 for a name */
+    uint16_t port;   /* 0 if unknown */
 };
 
-/* From the value if that is an address, otherwise from the member. The member's port is that of
- * raftd, so it counts only for the leader. */
+/* Returns the host and port at which clients reach the holder: from its value if that is an
+ * address, and otherwise from its member. The member's port is that of raftd, so it is used only
+ * for the leader. */
 struct dns_host dns_host_of(const struct dns_holder *holder, bool is_leader);
 
 /* ---- zone.c: the names under raftd, and their records ---- */
@@ -59,13 +60,15 @@ struct dns_host dns_host_of(const struct dns_holder *holder, bool is_leader);
 enum { DNS_ZONE_ASK = -1 };
 
 struct dns_subject {
-    char lock[DNS_NAME_MAX + 1]; /* in lower case; "": the leader */
-    size_t service_size;         /* of "_smtp._tcp." before the name */
+    char lock[DNS_NAME_MAX + 1]; /* in lower case; "" for the leader */
+    size_t service_size;         /* length of a prefix such as "_smtp._tcp." before the name */
 };
 
-/* Both add records to the request, and return the code of its answer. The first one returns
- * DNS_ZONE_ASK if the answer depends on the holder of the subject. */
+/* Finds out what the query asks for, and stores that in `out`. Returns DNS_ZONE_ASK if the answer
+ * depends on the holder. Otherwise it adds the records to the request, and returns the response
+ * code. */
 int dns_zone_begin(struct dns_request *request, bool shows_locks, struct dns_subject *out);
+/* Adds the records that describe `holder` to the request, and returns the response code. */
 int dns_zone_finish(struct dns_request *request, const struct dns_subject *subject,
                     const struct dns_holder *holder);
 

@@ -13,7 +13,7 @@
 
 enum { STRING_MAX = 255 };
 
-/* ---- Records. Their TTL is 0, and their name is the question's or an end of it ---- */
+/* ---- Records. Their TTL is 0, and their name is the question's or a suffix of it ---- */
 
 struct answer {
     struct dns_request *request;
@@ -29,7 +29,8 @@ static struct answer answer_begin(struct dns_request *request)
     return (struct answer){.request = request, .name = request->name};
 }
 
-/* An answer without a record would say that none exists. */
+/* Marks the answer as truncated. Without that flag, an answer that lacks its record would say that
+ * none exists. */
 static void cut(struct answer *a)
 {
     dns_codec_add_flags(a->request, DNS_TRUNCATED);
@@ -46,7 +47,7 @@ static void add(struct answer *a, ns_sect section, const char *name, int type)
     buf_done(&a->data);
 }
 
-/* All its times are 0. So it also tells resolvers not to cache a negative answer. */
+/* Adds the zone's SOA record. All its times are 0, so resolvers do not cache a negative answer. */
 static void add_soa(struct answer *a, ns_sect section)
 {
     static const uint8_t numbers[20];
@@ -81,8 +82,9 @@ static void add_host(struct answer *a, ns_sect section, const char *name,
     add(a, section, name, type_of(host));
 }
 
-/* A target is a name. For an IP address it is `name`, whose address follows.
- * The weight is 1, because HAProxy sends nothing to a server of weight 0. */
+/* Adds an SRV record for `host`. Its target has to be a name, so for an IP address it is `name`,
+ * whose address follows as an additional record. The weight is 1, because HAProxy sends nothing to
+ * a server of weight 0. */
 static void add_srv(struct answer *a, const char *name, const struct dns_host *host)
 {
     const uint8_t numbers[] = {0, 0, 0, 1, (uint8_t)(host->port >> 8U), (uint8_t)host->port};
@@ -140,7 +142,8 @@ static size_t service_size(const char *name)
     return rest ? (size_t)(rest - name) : 0;
 }
 
-/* The zone itself, names that only have others below them, and names that do not exist. */
+/* Answers a query that is about neither a lock nor the leader: the zone itself, a name that only
+ * has others below it, or one that does not exist. Returns the response code. */
 static int answer_other(struct dns_request *request)
 {
     struct answer a = answer_begin(request);
@@ -152,7 +155,7 @@ static int answer_other(struct dns_request *request)
 
     if (is_zone && (type == ns_t_soa || type == ns_t_any)) {
         add_soa(&a, ns_s_an);
-    } else if (is_zone && type == ns_t_ns) { /* itself, as in the local zones of RFC 6303 */
+    } else if (is_zone && type == ns_t_ns) { /* the zone names itself, as in RFC 6303 */
         dns_put_name(&a.data, ZONE);
         add(&a, ns_s_an, a.name, type);
     }
@@ -175,7 +178,8 @@ int dns_zone_begin(struct dns_request *request, bool shows_locks, struct dns_sub
     return is_lock || strcasecmp(name, LEADER) == 0 ? DNS_ZONE_ASK : answer_other(request);
 }
 
-/* A value that names its own lock stands for the member: a CNAME would be a loop. */
+/* Returns the host and port for the answer to `name`. If the value is that same name, the member's
+ * host is used, because a CNAME would be a loop. */
 static struct dns_host host_of(const char *name, struct dns_holder holder, bool is_leader)
 {
     struct dns_host host = dns_host_of(&holder, is_leader);
@@ -189,8 +193,9 @@ static struct dns_host host_of(const char *name, struct dns_holder holder, bool 
     return host;
 }
 
-/* A name with a CNAME has no other record (RFC 1034), so the name of a service never has one.
- * A query for all types gets only the address, so that a small query has no large answer. */
+/* Returns true if a query of this type is answered with the host's A, AAAA or CNAME record. A name
+ * with a CNAME has no other record (RFC 1034), so the name of a service never has one. A query for
+ * all types gets only the address, so that a small query has no large answer. */
 static bool asks_for(int type, const struct dns_host *host, bool is_service)
 {
     return host->ip_size ? type == type_of(host) || type == ns_t_any : host->text[0] && !is_service;
