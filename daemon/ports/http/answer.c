@@ -8,7 +8,7 @@
 #include "ports/http/server.h"
 
 enum {
-    HEAD_MAX = 384, /* without the headers of http_put_header() */
+    HEAD_MAX = 384, /* bytes of the head, without the headers of http_put_header() */
 };
 
 static const struct {
@@ -78,7 +78,8 @@ void http_put_header(struct http_request *r, const char *name, const char *value
     buf_put_str(&r->headers, "\r\n");
 }
 
-/* All of it but the length and the empty line. `more` bytes follow. */
+/* Queues the status line and the headers, except the length and the empty line. It reserves space
+ * for `more` further bytes. */
 static void put_head(struct http_request *r, int status, const char *type, size_t more)
 {
     struct http_conn *c = r->conn;
@@ -111,7 +112,8 @@ static void finish(struct http_request *r)
     request_free(r);
 }
 
-/* HTTP/1.0 gets it too. Without it, a part of an answer would pass for the whole. */
+/* Queues Content-Length and the empty line that ends the head. HTTP/1.0 gets the length, too,
+ * because a part of an answer would otherwise pass for the whole. */
 static void put_length(struct http_conn *c, size_t size)
 {
     put_text(c, "Content-Length: ");
@@ -178,8 +180,9 @@ void http_cut(struct http_request *r)
 
 /* ---- Streams ---- */
 
-/* HTTP/1.0 has no chunks, so only a reset tells a stream that broke off from one that has ended. The
- * kernel sends it even if the process is killed. */
+/* Sets whether closing the socket resets the connection, which the kernel does even if the process
+ * is killed. HTTP/1.0 has no chunks, so only a reset distinguishes a broken stream from one that
+ * has ended. */
 static void set_reset_at_close(const struct http_conn *c, bool resets)
 {
     const struct linger linger = {.l_onoff = resets};
@@ -199,7 +202,7 @@ void http_stream_begin(struct http_request *r, const char *type)
         set_reset_at_close(c, true);
     }
     put_head(r, 200, type, 0);
-    put_text(c, "X-Accel-Buffering: no\r\n"); /* or nginx holds the stream back */
+    put_text(c, "X-Accel-Buffering: no\r\n"); /* otherwise nginx buffers the stream */
     put_text(c, r->message.is_old ? "\r\n" : "Transfer-Encoding: chunked\r\n\r\n");
     r->is_chunked = !r->message.is_old && http_wants_body(r);
     http_conn_enter(c, CONN_STREAMS);

@@ -185,7 +185,7 @@ void http_conn_close(struct http_conn *c)
     mem_free(c);
 }
 
-/* ---- What users ask ---- */
+/* ---- Accessors ---- */
 
 int http_socket(const struct http_conn *c)
 {

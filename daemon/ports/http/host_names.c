@@ -9,9 +9,9 @@
 
 #define LOCALHOST ".localhost" /* no DNS server answers for such a name (RFC 6761) */
 
-enum { NAMES_SIZE_MAX = 8192 }; /* a list that blocks advertising has thousands of names */
+enum { NAMES_SIZE_MAX = 8192 }; /* an /etc/hosts that blocks advertising has thousands of names */
 
-/* The length of the host, without a port and the dot of an absolute name. */
+/* Returns the length of the host in HOST[:PORT], without the final dot of an absolute name. */
 static size_t host_size(const char *address)
 {
     const size_t size = strcspn(address, ":");

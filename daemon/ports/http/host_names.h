@@ -8,11 +8,12 @@
 #include "base/buf.h"
 
 /* Appends the names that the system has for this host: its host name, and the names of loopback
- * addresses in /etc/hosts. Each name ends with a NUL. Not for several threads. */
+ * addresses in /etc/hosts. Each name ends with a NUL. It is not thread-safe. */
 void host_names_add_own(struct buf *names);
 /* Appends the host of NAME, HOST:PORT or SCHEME://HOST:PORT. */
 void host_names_add(struct buf *names, const char *address);
-/* True if the header is absent (NULL), or has an IP address, localhost, or one of the names. */
+/* Returns true if the Host header is absent (NULL), or has an IP address, localhost, or one of
+ * `names`. */
 bool host_names_accept(const struct buf *names, const char *header);
 
 #endif

@@ -9,7 +9,7 @@
 #include "ports/http/host_names.h"
 #include "ports/http/internal.h"
 
-#define HTTP2_PREFACE "PRI * HTTP/2.0\r\n" /* its first line */
+#define HTTP2_PREFACE "PRI * HTTP/2.0\r\n" /* the first line of the preface */
 #define CONTINUE "HTTP/1.1 100 Continue\r\n\r\n"
 
 enum { TLS_HANDSHAKE = 22 }; /* the first byte of a client with TLS */
@@ -44,7 +44,8 @@ static const struct http_refusal refusals[] = {
     [HTTP_STOPPING] = {503, -RD_ENOT_READY, "this raftd is stopping: ask again"},
 };
 
-/* An idle client gets none, because it would take it for the answer to its next request. */
+/* Queues a refusal as the connection's last answer. An idle client gets none, because it would take
+ * it for the answer to its next request. */
 void intake_refuse(struct http_conn *c, enum http_problem problem)
 {
     struct buf json = BUF_INIT, text = BUF_INIT;
@@ -64,8 +65,8 @@ void intake_refuse(struct http_conn *c, enum http_problem problem)
     buf_done(&text);
 }
 
-/* The rest of a large body is read and dropped, because most clients read the answer only when they
- * have sent everything. */
+/* Refuses the request that is being read, and lets the connection end. The rest of a large body is
+ * read and dropped, because most clients read the answer only when they have sent everything. */
 static void give_up(struct http_conn *c, enum http_problem problem)
 {
     intake_refuse(c, problem);
@@ -76,7 +77,8 @@ static void give_up(struct http_conn *c, enum http_problem problem)
 
 /* ---- Log lines ---- */
 
-/* Users share the rows of the limit, so no number of names or hosts can fill the log. */
+/* Logs a wrong secret or token, with a rate limit per user. Users share the entries of that limit,
+ * so no number of names or hosts can fill the log. */
 void http_log_wrong_secret(const struct http_conn *c, const char *user)
 {
     uint64_t row = user ? log_limit_key(0, user, 0) % (LOG_LIMIT_ROWS - 1) + 1 : LOG_LIMIT_ROWS;
@@ -91,7 +93,8 @@ void http_log_wrong_secret(const struct http_conn *c, const char *user)
     }
 }
 
-/* Such a client shows its user only a time-out, or an error that does not help. */
+/* Refuses a client that speaks TLS or HTTP/2 on a port without it, and logs advice, because such a
+ * client shows its user only a timeout or an unhelpful error. */
 static void refuse_protocol(struct http_conn *c, bool is_tls)
 {
     char peer[SOCKET_TEXT_SIZE];
@@ -140,7 +143,9 @@ static void begin_session(struct http_conn *c)
     c->session = config->http2->open(config->http2_user, c);
 }
 
-/* An incomplete first line is read again with the next bytes, so the preface may come in parts. */
+/* Checks a connection's first bytes for the preface of HTTP/2 or a TLS handshake, and starts a
+ * session or refuses the client. An incomplete first line is read again with the next bytes, so the
+ * preface may come in parts. */
 static void choose_protocol(struct http_conn *c, const struct cursor *in)
 {
     size_t size = strlen(HTTP2_PREFACE);
@@ -196,7 +201,7 @@ void intake_read(struct http_conn *c, struct cursor *in)
     if (!c->request) {
         c->request = request_new(c);
         if (c->is_used) {
-            http_conn_enter(c, CONN_ASKS); /* its time begins anew */
+            http_conn_enter(c, CONN_ASKS); /* restarts the timeout */
         }
         c->patience_ms = HTTP_REQUEST_MS;
     }

@@ -21,19 +21,19 @@
 enum {
     HTTP_SWEEP_MS = 100,
     HTTP_READ_MAX = 64 << 10,
-    HTTP_WRITE_MAX = 256 << 10,                 /* of one connection in a turn */
+    HTTP_WRITE_MAX = 256 << 10,                 /* bytes for one connection in a turn */
     HTTP_READ_AHEAD_MAX = 2 * HTTP_HEADERS_MAX, /* bytes of pipelined requests */
-    HTTP_SPARES_MAX = 256,                      /* of requests, and of buffers */
-    HTTP_PIECE_TURNS = 4,                       /* between two pieces of a large transfer */
+    HTTP_SPARES_MAX = 256,                      /* cached requests, and cached buffers */
+    HTTP_PIECE_TURNS = 4,                       /* turns between two pieces of a large transfer */
 };
 
 enum conn_phase {
-    CONN_ASKS,     /* it sends a request, which has to be complete in time */
-    CONN_WAITS,    /* we have its request and have not answered yet */
-    CONN_TAKES,    /* it takes an answer, all of it in time */
-    CONN_STREAMS,  /* it takes a stream, and has to go on reading */
-    CONN_HTTP2,    /* the same, and its session gets what it sends */
-    CONN_DISCARDS, /* it takes its last bytes. What it sends is dropped, until it closes */
+    CONN_ASKS,     /* the client sends a request, which has to be complete in time */
+    CONN_WAITS,    /* the request is complete, and not answered yet */
+    CONN_TAKES,    /* the client receives an answer, and has to read all of it in time */
+    CONN_STREAMS,  /* the client receives a stream, and has to keep reading */
+    CONN_HTTP2,    /* like CONN_STREAMS, and the session gets what the client sends */
+    CONN_DISCARDS, /* the client receives its last bytes. Its input is dropped until it closes */
 };
 
 struct http_conn {
@@ -41,43 +41,43 @@ struct http_conn {
     TAILQ_ENTRY(http_conn) ready; /* in http->ready, while is_ready */
     TAILQ_ENTRY(http_conn) timed; /* in http->timed, while is_timed */
     TAILQ_ENTRY(http_conn) placed;
-    struct http_line *place; /* NULL: it does not have to make room for others */
+    struct http_line *place; /* its eviction queue; NULL if it cannot be evicted */
     struct http_server *http;
     int fd;
     struct event readable, writable;
-    struct tunnel *tunnel; /* NULL: plain */
-    void *memory;          /* http_connection_memory() */
+    struct tunnel *tunnel; /* NULL without TLS */
+    void *memory;          /* for http_connection_memory() */
     void *session;         /* of HTTP/2 */
     struct http_request *request;
     struct buf in;  /* an incomplete line, or pipelined requests */
     struct buf out; /* its first `sent` bytes are sent */
     size_t sent;
-    size_t received; /* bytes of the present request */
+    size_t received; /* bytes of the current request */
     enum conn_phase phase;
     uint32_t patience_ms;
-    mono_ms since;        /* when its patience began; 0: at the next sweep */
-    mono_ms behind_since; /* since when it leaves HTTP_UNREAD_MAX unread; 0: it does not */
-    char begin[16];       /* the first bytes of the present request */
+    mono_ms since;        /* start of the timeout; 0 if the next sweep starts it */
+    mono_ms behind_since; /* since when HTTP_UNREAD_MAX bytes are unread; else 0 */
+    char begin[16];       /* the first bytes of the current request */
     bool is_ready, is_timed, is_reading, is_writing, is_guest;
-    bool checks_host;  /* against config.host_names */
-    bool is_denied;    /* http_server_take() */
-    bool is_full;      /* its socket takes nothing now */
-    bool is_used;      /* it has sent a request, so its protocol is chosen */
+    bool checks_host;  /* the Host header is checked against config.host_names */
+    bool is_denied;    /* http_server_take() has not allowed the client */
+    bool is_full;      /* the socket accepts no more bytes now */
+    bool is_used;      /* the client has sent a request, so the protocol is chosen */
     bool has_ended;    /* the client sends no more */
-    bool ends_with_it; /* then its request is given up */
-    bool is_last;      /* it ends when `out` is sent */
+    bool ends_with_it; /* the request is abandoned when the client sends no more */
+    bool is_last;      /* the connection ends when `out` is sent */
     bool is_paused, session_has_more;
 };
 TAILQ_HEAD(http_conns, http_conn);
 
-struct http_line { /* in the order in which they entered their phase */
+struct http_line { /* connections that may be evicted, by the start of their phase */
     struct http_conns conns;
     uint32_t count;
 };
 
 struct http_request {
     struct http_server *http;
-    struct http_conn *conn; /* NULL: the client is gone */
+    struct http_conn *conn; /* NULL if the client is gone */
     void *owner;
     struct http_message message;
     enum http_method method;
@@ -92,67 +92,79 @@ struct http_server {
     struct http_server_config config; /* its addresses are not kept */
     struct unix_socket_file files[HTTP_LISTEN_MAX];
     struct listener *listener;
-    int own_sockets;         /* its first ones; the others are inherited */
-    struct tunnels *tunnels; /* NULL: no HTTPS */
+    int own_sockets; /* how many of the listener's sockets, from the first, are not inherited */
+    struct tunnels *tunnels; /* NULL without HTTPS */
     mono_ms now;             /* time of the turn */
     struct http_conns conns; /* oldest first */
-    struct http_conns ready; /* those that the next flush looks at */
-    struct http_conns timed; /* those that the next sweep looks at */
+    struct http_conns ready; /* connections that the next flush handles */
+    struct http_conns timed; /* connections that the next sweep checks */
     struct http_line spare, guests,
-        guest_sessions; /* the first two speak HTTP/1.1, or nothing yet */
+        guest_sessions; /* the first two lists speak HTTP/1.1, or nothing yet */
     uint32_t conns_count, ready_count;
-    uint32_t admitted; /* connections that are no guests */
+    uint32_t admitted; /* connections, without the overflow connections */
     mono_ms sweep_at, swapped_at;
     bool was_full, expects_clients;
-    size_t received, unsent; /* of all connections */
-    size_t turn_bytes;       /* read since the last turn */
+    size_t received, unsent; /* bytes of all connections */
+    size_t turn_bytes;       /* bytes read since the last turn */
     uint32_t turns_needed;   /* counts down after the last progress of a large transfer */
     bool is_draining;
     struct http_request *spare_requests[HTTP_SPARES_MAX];
     struct buf spare_bufs[HTTP_SPARES_MAX];
     uint32_t spare_requests_count, spare_bufs_count;
-    size_t spare_bytes; /* of spare_bufs */
+    size_t spare_bytes; /* capacity of all spare_bufs */
     time_t date_at;
-    char date[48]; /* the header's line */
+    char date[48]; /* the Date header for `date_at` */
     struct log_limit secrets_limit, protocols_limit;
     uint64_t requests, refused, cut_off;
-    uint8_t piece[HTTP_READ_MAX]; /* all connections are read into it */
+    uint8_t piece[HTTP_READ_MAX]; /* the read buffer for all connections */
 };
 
-/* places.c */
+/* places.c: moves the connection to the end of the eviction queue that fits its phase, if there is
+ * one. Without `stays`, it only leaves its queue. */
 void http_conn_place(struct http_conn *c, bool stays);
-struct http_conn *places_surplus(const struct http_server *h); /* has to be closed; NULL: none */
-/* For a connection that begins HTTP/2. False: there is none. `instead_of` has to go, or is NULL. */
+/* Returns a connection that has to be closed because there are too many, or NULL. */
+struct http_conn *places_surplus(const struct http_server *h);
+/* Returns true if there is room for a connection that begins HTTP/2. `*instead_of` is then an idle
+ * connection that has to be closed for it, or NULL. */
 bool places_find_for_session(struct http_conn *c, struct http_conn **instead_of);
 
-/* conn.c */
-void http_conn_time(struct http_conn *c,
-                    bool is_timed);        /* the next sweep looks at it, or does not */
-void http_conn_close(struct http_conn *c); /* sends what the socket takes now, and frees it */
+/* conn.c: adds the connection to the list that the next sweep checks for timeouts, or removes
+ * it. */
+void http_conn_time(struct http_conn *c, bool is_timed);
+/* Sends as much as the socket accepts now, and then closes and frees the connection. */
+void http_conn_close(struct http_conn *c);
 void http_conn_enter(struct http_conn *c, enum conn_phase phase);
-void http_conn_wake(struct http_conn *c);    /* the next flush looks at it */
-void http_conn_rest(struct http_conn *c);    /* it does not */
-void http_conn_dismiss(struct http_conn *c); /* ends its session, and then the connection */
-void http_borrow(struct http_server *h, struct buf *b); /* a spare buffer, if `b` has no memory */
+/* Puts the connection on the list that the next flush handles. */
+void http_conn_wake(struct http_conn *c);
+/* Takes the connection off the list that the next flush handles. */
+void http_conn_rest(struct http_conn *c);
+/* Ends the connection's HTTP/2 session, and lets the connection close when its output is sent. */
+void http_conn_dismiss(struct http_conn *c);
+/* Gives `b` the memory of a cached buffer, if `b` has none and one is available. */
+void http_borrow(struct http_server *h, struct buf *b);
 void http_give_back(struct http_server *h, struct buf *b);
 size_t http_conn_unsent(const struct http_conn *c);
-ssize_t http_conn_send(struct http_conn *c); /* some unsent bytes: how many, or -errno */
+/* Sends some of the unsent output, and returns the number of bytes, or -errno. */
+ssize_t http_conn_send(struct http_conn *c);
 void http_conn_put(struct http_conn *c, const void *data, size_t size);
-void http_conn_reserve(struct http_conn *c, size_t size); /* before several http_conn_put() */
+/* Reserves `size` bytes of output and schedules a flush. Call it before http_conn_put(). */
+void http_conn_reserve(struct http_conn *c, size_t size);
 void http_conn_buffer_little(struct http_conn *c);
 
 /* intake.c */
-/* Takes a request from the bytes, or a part of one. The connection may be refused, but stays. */
+/* Parses a request, or a part of one, from `in`, and passes a complete one to the server's user. It
+ * may refuse the request, but never frees the connection. */
 void intake_read(struct http_conn *c, struct cursor *in);
 /* Queues the refusal, which is the last answer of the connection. */
 void intake_refuse(struct http_conn *c, enum http_problem problem);
 
-/* traffic.c */
-struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp); /* takes `fd` */
+/* traffic.c: creates the connection for an accepted socket, and takes ownership of `fd`. */
+struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp);
 
 /* request.c */
 struct http_request *request_new(struct http_conn *c);
-void request_free(struct http_request *r); /* its connection, if any, has no request afterwards */
+/* Frees the request or caches it for reuse, and detaches it from its connection. */
+void request_free(struct http_request *r);
 void requests_free_spare(struct http_server *h);
 
 #endif

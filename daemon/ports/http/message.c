@@ -1,6 +1,7 @@
-/* The parser is llhttp or http-parser. It gets one whole line at a time, so its callbacks get whole
- * texts. This file refuses the forms in which a proxy might see another end of the request. Where
- * the two libraries differ, it decides itself, or gives them a form on which they agree. */
+/* Parses requests with llhttp or http-parser. The parser gets one whole line at a time, so its
+ * callbacks get whole texts. This file refuses the forms in which a proxy might see another end of
+ * the request. Where the two libraries differ, it decides itself, or gives them a form on which
+ * they agree. */
 #include "ports/http/message.h"
 
 #include <ctype.h>
@@ -22,7 +23,8 @@ typedef llhttp_settings_t http_parser_settings;
 #define http_method_str llhttp_method_name
 #define http_should_keep_alive llhttp_should_keep_alive
 
-/* read_first_line() and check_head() have the rules that are turned off here. */
+/* Initializes llhttp, and turns off the checks that read_first_line() and check_head() do
+ * instead. */
 static void parser_begin(http_parser *p, const http_parser_settings *settings)
 {
     llhttp_init(p, HTTP_REQUEST, settings);
@@ -31,7 +33,8 @@ static void parser_begin(http_parser *p, const http_parser_settings *settings)
     llhttp_set_lenient_transfer_encoding(p, 1);
 }
 
-/* It pauses after a whole request with `Upgrade`, a header that raftd ignores. */
+/* Passes text to llhttp, and returns its error, HPE_*. llhttp pauses after a whole request with
+ * `Upgrade`, which counts as success, because raftd ignores that header. */
 static int parser_run(http_parser *p, const http_parser_settings *settings, const char *text,
                       size_t size)
 {
@@ -180,7 +183,8 @@ static int parse_line(struct http_message *m, const char *line, size_t size)
 
 /* ---- The head ---- */
 
-/* Ends path and query with a NUL. A client that sends a whole URI takes raftd for a proxy. */
+/* Splits the request's target into path and query, and ends each with a NUL. A client that sends a
+ * whole URI takes raftd for a proxy, and its connection is not kept alive. */
 static void split_target(struct http_message *m)
 {
     char *target = (char *)m->head.data;
@@ -221,7 +225,8 @@ static enum http_problem check_head(struct http_message *m)
 
 /* ---- Lines. Their `size` does not count the LF or CRLF that follows. ---- */
 
-/* It continues no other line, and has no control characters. */
+/* Returns true if the line has no control characters, and does not continue the previous line by
+ * beginning with a blank. */
 static bool is_clean(const char *line, size_t size)
 {
     bool has_control = false;
@@ -240,16 +245,18 @@ static size_t without_blanks(const char *line, size_t size)
     return size;
 }
 
-/* The libraries differ in which of the last numbers below 2^64 they take. */
+/* Returns true if the number is close to 2^64 or above. Such numbers are refused here, because the
+ * two libraries differ in which of them they accept. */
 static bool is_huge(const char *number, unsigned base)
 {
     return isxdigit((uint8_t)*number) &&
            strtoull(number, NULL, (int)base) / base == UINT64_MAX / base;
 }
 
-/* llhttp refuses tabs and bytes above 127 in a path or a query, where curl sends UTF-8 as it is. So
- * the parser gets a `|` for each, which is valid only there. llhttp also knows RTSP and more
- * methods. */
+/* Parses the request line, and returns HTTP_FINE or why it is refused. llhttp refuses tabs and
+ * bytes above 127 in a path or a query, where curl sends UTF-8 as it is. So the parser gets a `|`
+ * for each, which is valid only there. RTSP and the further methods that llhttp knows are
+ * refused. */
 static enum http_problem read_first_line(struct http_message *m, const char *line, size_t size)
 {
     const http_parser *p = m->parser;
@@ -280,8 +287,9 @@ static enum http_problem read_first_line(struct http_message *m, const char *lin
     return HTTP_FINE;
 }
 
-/* The parser refuses a tab after Content-Length, and a repeat of that header. Neither leaves the
- * end of the request in doubt, so it does not get them. */
+/* Parses one line of the headers or trailers, and returns HTTP_FINE or why it is refused. A tab
+ * after Content-Length and an identical repeat of that header are kept from the parser, which would
+ * refuse them although the length is unambiguous. */
 static enum http_problem read_field(struct http_message *m, const char *line, size_t size)
 {
     static const char name[] = "Content-Length:";
@@ -324,8 +332,8 @@ static enum http_problem read_head_line(struct http_message *m, const char *line
     return problem || m->part == PART_HEAD ? problem : check_head(m);
 }
 
-/* Only blanks and extensions may follow the size. raftd ignores them, so the parser does not get
- * them. */
+/* Parses the line with the size of a chunk, and returns false if it is invalid. Only blanks and
+ * extensions may follow the size. raftd ignores them, so the parser does not get them. */
 static bool read_chunk_size(struct http_message *m, const char *line)
 {
     const size_t digits = strspn(line, "0123456789abcdefABCDEF");
@@ -348,7 +356,8 @@ static bool read_chunk_line(struct http_message *m, const char *line, size_t siz
                                  : read_field(m, line, size) == HTTP_FINE;
 }
 
-/* Takes nothing if the line is not complete. */
+/* Parses the next line from `in`, and returns HTTP_FINE or why it is refused. An incomplete line
+ * stays in `in`. */
 static enum http_problem read_line(struct http_message *m, struct cursor *in, size_t size_max)
 {
     const uint8_t *end = memchr(in->data, '\n', in->left);

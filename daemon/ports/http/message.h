@@ -28,23 +28,28 @@ struct http_message {
     void *parser;
     struct buf head; /* the target, then names and values of headers, each with a NUL */
     struct buf body;
-    const char *method;           /* static */
+    const char *method;           /* a static string */
     uint32_t path, query, fields; /* positions in `head` */
     uint32_t lines, line_bytes;   /* of the head and the trailers */
-    size_t size;                  /* bytes that were read */
+    size_t size;                  /* bytes that were read so far */
     uint64_t left;                /* bytes of the body or the chunk that come next */
     enum { PART_HEAD, PART_BODY, PART_CHUNK, PART_CHUNK_END, PART_TRAILERS, PART_DONE } part;
     bool is_old; /* HTTP/1.0 */
     bool keeps_alive, has_fragment, expects_continue;
 };
 
-/* Takes a zeroed message or a used one, whose memory is used again. */
+/* Prepares `m` for reading a request. It must be zeroed, or a used message, whose memory is
+ * reused. */
 void message_begin(struct http_message *m);
 void message_done(struct http_message *m);
-/* Takes bytes until PART_DONE. It leaves an incomplete line, and what follows the request. */
+/* Parses bytes from `in` until the request is complete (PART_DONE) or more are needed. An
+ * incomplete line, and what follows the request, stay in `in`. Returns HTTP_FINE, or why the
+ * request is refused. */
 enum http_problem message_read(struct http_message *m, struct cursor *in, uint32_t body_max);
-/* The name of the header after `name`, or the first after NULL. NULL: there is none. */
+/* Returns the name of the header after `name`, or of the first one if `name` is NULL, and updates
+ * `*value`. Returns NULL if there are no more. */
 const char *message_next_field(const struct http_message *m, const char *name, const char **value);
-const char *message_header(const struct http_message *m, const char *name); /* NULL: none */
+/* Returns the value of the first header with this name, ignoring case, or NULL. */
+const char *message_header(const struct http_message *m, const char *name);
 
 #endif

@@ -1,7 +1,7 @@
-/* operation.h - how both HTTP ports describe the rows of their tables.
+/* operation.h - the types with which both HTTP ports describe their paths and errors.
  *
- * The build makes /v1/openapi.json and lists for the manual of them (openapi/). Each `help` has whole
- * sentences. */
+ * The build makes /v1/openapi.json and the lists in the manual from them (openapi/). Each `help`
+ * has whole sentences. */
 #ifndef RAFTD_PORTS_HTTP_OPERATION_H
 #define RAFTD_PORTS_HTTP_OPERATION_H
 
@@ -18,7 +18,7 @@ struct http_parameter {
     const char *name;
     enum http_value type;
     const char *help;
-    enum http_place place; /* in the path, it is the last part */
+    enum http_place place; /* a parameter in the path is its last part */
     bool is_required;
 };
 
@@ -27,7 +27,7 @@ struct http_outcome {
     /* The forms of the body, with blanks between them: names of schemas (ports/openapi/schema.h),
      * and media types other than JSON. */
     const char *forms;
-    const char *help;  /* NULL: that of the port's errors with this status */
+    const char *help;  /* NULL to use the help of the port's errors with this status */
     const char *lines; /* if the body may be a stream: the schemas of its lines */
 };
 
@@ -36,11 +36,11 @@ struct http_operation {
     char path[32];  /* as people read it: /v1/keys/KEY */
     const char *id; /* the name of a function in generated clients, so it never changes */
     const char *help;
-    const char *body; /* what the bytes of the request are; NULL: it has none */
+    const char *body; /* describes the request's body; NULL if it has none */
     bool has_etag;
     bool is_public; /* needs no credentials, although the port has users */
-    struct http_parameter parameters[HTTP_PARAMETERS_MAX + 1]; /* end at the name NULL */
-    struct http_outcome outcomes[HTTP_OUTCOMES_MAX + 1];       /* end at the status 0 */
+    struct http_parameter parameters[HTTP_PARAMETERS_MAX + 1]; /* terminated by the name NULL */
+    struct http_outcome outcomes[HTTP_OUTCOMES_MAX + 1];       /* terminated by the status 0 */
 };
 
 struct http_error {
@@ -49,7 +49,8 @@ struct http_error {
     const char *help;
 };
 
-/* These fill `out` with a row of a table. False: the table has no such row. */
+/* Functions of these types fill `out` with row `index` of a table, or return false if there is no
+ * such row. */
 typedef bool http_operation_at(size_t index, struct http_operation *out);
 typedef bool http_error_at(size_t index, struct http_error *out);
 

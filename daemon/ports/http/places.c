@@ -1,7 +1,8 @@
-/* Which connections a full server keeps. ports/http/server.h has the rules. */
+/* Decides which connections a full server admits and evicts. ports/http/server.h has the rules. */
 #include "ports/http/internal.h"
 
-/* A client of gRPC that is closed connects again at once. If it is refused then, it waits ever longer. */
+/* The minimum intervals between two evictions of idle sessions. A gRPC client that is evicted
+ * connects again at once, and if it is refused then, it waits ever longer. */
 enum { SWAP_MS = 1000, SWAP_SOON_MS = 10 };
 
 void http_conn_place(struct http_conn *c, bool stays)
@@ -46,7 +47,9 @@ struct http_conn *places_surplus(const struct http_server *h)
     return is_over ? TAILQ_FIRST(&h->guests.conns) : NULL;
 }
 
-/* A quarter of the places for guests stays for HTTP/1.1, and for connections that are still silent. */
+/* Returns true if there is room for a connection that begins HTTP/2, perhaps by evicting the idle
+ * session `*instead_of`. A quarter of the overflow connections is reserved for HTTP/1.1, and for
+ * connections that have sent nothing yet. */
 bool places_find_for_session(struct http_conn *c, struct http_conn **instead_of)
 {
     struct http_server *h = c->http;

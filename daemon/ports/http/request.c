@@ -1,4 +1,4 @@
-/* A request: its memory, and what it says. */
+/* Allocates and frees requests, and gives access to their parts. */
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -135,7 +135,8 @@ void http_forget_body(struct http_request *r)
     }
 }
 
-/* Returns where it ended: before one of `ends`, or at the end of the text. */
+/* Appends `text` to `out` with %XX decoded and each '+' replaced by `plus`. Stops before one of the
+ * characters in `ends`, or at the end of the text, and returns that position. */
 static const char *unescape(const char *text, const char *ends, char plus, struct buf *out)
 {
     while (!strchr(ends, *text)) {
@@ -185,7 +186,8 @@ bool http_query_has(const struct http_request *r, const char *name)
     return has;
 }
 
-/* Sec-Fetch-Mode proves nothing, because the fetch() of Node.js sends it. */
+/* Returns true if the headers show that a browser has sent the request. Sec-Fetch-Mode is no such
+ * sign, because the fetch() of Node.js sends it. */
 bool http_is_from_browser(const struct http_request *r, bool by_name)
 {
     const char *agent = by_name ? http_header(r, "User-Agent") : NULL;

@@ -94,11 +94,12 @@ bool http_server_is_local(const struct http_server *h)
     return listener_is_local(h->listener);
 }
 
-/* ---- The sweep closes connections that are too slow or too many. A limit for silence would not
- * do: one byte from time to time defeats it ---- */
+/* ---- The sweep closes connections that are too slow or too many. An idle timeout would not do,
+ * because one byte from time to time defeats it ---- */
 
-/* At once, because its memory or its place is needed. A client within a request learns why, unless
- * it still sends and fails at the reset before it reads. */
+/* Refuses and closes a connection at once, because its memory or its slot is needed. A client
+ * within a request gets the reason, unless it is still sending and fails at the reset before it
+ * reads. */
 static void turn_away(struct http_conn *c, enum http_problem why)
 {
     intake_refuse(c, why);
@@ -114,20 +115,22 @@ static bool is_in_the_way(struct http_conn *c)
            http_server_is_crowded(c->http);
 }
 
-/* The server waits for the client. */
+/* Returns true if the server is waiting for this client to send, read or close. */
 static bool owes(const struct http_conn *c)
 {
     return c->phase == CONN_STREAMS || c->phase == CONN_HTTP2 ? http_conn_unsent(c) > 0
                                                               : c->phase != CONN_WAITS;
 }
 
-/* It has only not closed its side yet. An idle client of gRPC may never do that. */
+/* Returns true if all output is sent, and the client only has not closed its side yet. An idle gRPC
+ * client may never do that. */
 static bool has_all(const struct http_conn *c)
 {
     return c->phase == CONN_DISCARDS && http_conn_unsent(c) == 0;
 }
 
-/* While the server drains, a client gets a moment to complete its request, or to read its answer. */
+/* Returns the connection's current timeout in ms. While the server drains, a client gets only a
+ * moment to complete its request or to read its answer. */
 static mono_ms patience(const struct http_conn *c)
 {
     if (!c->http->is_draining) {
@@ -139,7 +142,8 @@ static mono_ms patience(const struct http_conn *c)
     return c->is_used && !c->request ? 0 : HTTP_SWEEP_MS;
 }
 
-/* A connection without a time limit leaves the list until it is used again. */
+/* Closes the connections that have timed out, or leave too much unread while memory is short. A
+ * connection without a time limit is not checked again until it is used. */
 static void sweep_run(struct http_server *h)
 {
     for (struct http_conn *c = TAILQ_FIRST(&h->timed), *next; c; c = next) {
@@ -175,12 +179,13 @@ void http_server_expect_clients(struct http_server *h, bool expects)
     h->expects_clients = expects;
 }
 
-/* ---- Life ---- */
+/* ---- Opening, closing, and the turn ---- */
 
 int http_server_open(struct event_base *base, const struct http_server_config *config,
                      struct http_server **out)
 {
-    static struct listener_kind kind = {.room = "http", .backlog = BACKLOG}; /* of both ports */
+    /* shared by both ports */
+    static struct listener_kind kind = {.room = "http", .backlog = BACKLOG};
     struct http_server *h = mem_zalloc(sizeof *h);
 
     h->base = base;
@@ -236,9 +241,10 @@ void http_server_set_tls(struct http_server *h, struct tls_context *tls)
     }
 }
 
-/* A client whose connection is refused asks another member. One whose connection is reset does not
- * know what became of its request, so those that wait already are served. On a socket of systemd,
- * new connections wait for the next process. */
+/* Stops accepting connections, so that new clients are refused and ask another member. Connections
+ * that already wait in the kernel are served, because after a reset their clients would not know
+ * the outcome of their requests. On a socket from systemd, new connections wait for the next
+ * process. */
 void http_server_drain(struct http_server *h)
 {
     h->is_draining = true;
@@ -252,7 +258,8 @@ void http_server_drain(struct http_server *h)
     }
 }
 
-/* The exit would reset a tunnel that lingers, and destroy the end of its answer. */
+/* Returns true if all connections have ended. This includes lingering TLS tunnels, which the exit
+ * of the process would reset, destroying the end of their answers. */
 bool http_server_is_drained(const struct http_server *h)
 {
     return h->conns_count == 0 && tunnels_stats(h->tunnels).leaving == 0;

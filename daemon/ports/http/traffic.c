@@ -12,13 +12,13 @@
 #include "ports/http/internal.h"
 
 enum {
-    TURN_BYTES = 1 << 20, /* after so many in a turn, each connection reads only a little */
+    TURN_BYTES = 1 << 20, /* after this many bytes in a turn, each connection reads only a little */
     READ_LITTLE = 4 << 10,
 };
 
 /* ---- Reading ---- */
 
-/* How many bytes it may read now. */
+/* Returns how many bytes may be read from the connection now. */
 static size_t appetite(const struct http_conn *c)
 {
     if (c->has_ended || c->is_paused || (c->tunnel && tunnel_is_shaking(c->tunnel))) {
@@ -43,7 +43,8 @@ static void set_event(struct event *e, bool *is_added, bool is_wanted)
     }
 }
 
-/* Takes the bytes of c->in and these. Keeps in c->in those that have to wait. */
+/* Passes the bytes in c->in, followed by `data`, to the request parser or the HTTP/2 session. Bytes
+ * that cannot be used yet stay in c->in. */
 static void take(struct http_conn *c, const uint8_t *data, size_t size)
 {
     bool has_kept = c->in.size > 0;
@@ -78,13 +79,15 @@ static ssize_t receive(struct http_conn *c, size_t size)
     return n < 0 ? -errno : n;
 }
 
-/* TLS has taken bytes from the socket that were not read yet. */
+/* Returns true if TLS has buffered input that was not read yet, for which the socket does not
+ * become readable. */
 static bool has_pending(const struct http_conn *c)
 {
     return c->is_reading && c->tunnel && tunnel_has_pending(c->tunnel);
 }
 
-/* An error counts as the end, so that a request is carried out even if its client has left. */
+/* Reads from a connection whose socket is readable. An error counts as the end of the input, so
+ * that a request is carried out even if its client has left. */
 static void readable_cb(evutil_socket_t fd, short what, void *conn)
 {
     struct http_conn *c = conn;
@@ -122,7 +125,8 @@ static void writable_cb(evutil_socket_t fd, short what, void *conn)
     http_conn_wake(c);
 }
 
-/* Only unsent bytes are counted, so the buffer must not be much larger than they are. */
+/* Moves the unsent output into a buffer of its own size. The memory limit counts only unsent bytes,
+ * so the buffer must not be much larger than they are. */
 static void shrink_out(struct http_conn *c)
 {
     struct buf rest = BUF_INIT;
@@ -133,7 +137,7 @@ static void shrink_out(struct http_conn *c)
     c->sent = 0;
 }
 
-/* False: the connection is broken. */
+/* Sends as much of the output as the socket accepts. Returns false if the connection is broken. */
 static bool send_out(struct http_conn *c)
 {
     struct http_server *h = c->http;
@@ -193,13 +197,15 @@ static void ask_session(struct http_conn *c)
 
 /* ---- The step of a turn ---- */
 
-/* With a full buffer nothing is read, so the request would stay open after its client has left. */
+/* Returns true if a client whose request waits has filled the read-ahead buffer. Nothing more is
+ * read then, so the request would stay open after the client has left. */
 static bool hides_its_end(const struct http_conn *c)
 {
     return c->ends_with_it && c->http->config.body_max && c->in.size >= HTTP_READ_AHEAD_MAX;
 }
 
-/* False: the connection has to be closed. */
+/* Moves the connection to its next phase if its output is sent. Returns false if it has to be
+ * closed. */
 static bool advance(struct http_conn *c)
 {
     bool is_sent = http_conn_unsent(c) == 0;
@@ -215,9 +221,10 @@ static bool advance(struct http_conn *c)
     }
     if (c->phase == CONN_DISCARDS && is_sent && c->is_last) {
         if (c->tunnel) {
-            return false; /* it lingers by itself */
+            return false; /* the tunnel lingers by itself */
         }
-        /* A close would reset it if the client still sends, and destroy the last bytes. */
+        /* close() would reset the connection if the client still sends, and destroy the last
+         * bytes. */
         (void)shutdown(c->fd, SHUT_WR);
         c->is_last = false;
     }
@@ -246,7 +253,8 @@ static void step(struct http_conn *c)
     if (has_pending(c)) {
         event_active(&c->readable, EV_READ, 0);
     }
-    /* Another turn follows at once: for its next bytes, or for a stream that waits for room. */
+    /* Another turn follows at once: for the connection's next bytes, or for a stream that waits for
+     * room. */
     if (!c->is_full && (http_conn_unsent(c) > 0 || c->session_has_more || (sends && had_no_room))) {
         http_conn_rest(c);
         event_active(&c->writable, EV_WRITE, 0);
@@ -271,7 +279,7 @@ struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp)
 
     *c =
         (struct http_conn){.http = h, .fd = fd, .phase = CONN_ASKS, .patience_ms = HTTP_REQUEST_MS};
-    if (is_tcp) { /* it may have connected before an inherited listener was tuned */
+    if (is_tcp) { /* the client may have connected before an inherited listener was tuned */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     }
     if (is_tcp && h->tunnels) {
