@@ -13,13 +13,13 @@ struct monitor_call {
     TAILQ_ENTRY(monitor_call) link; /* one of the lists of struct monitor */
     struct monitor *monitor;
     struct http_request *request;
-    void *sidecar;     /* of monitor_ops.begin_sidecar; NULL: it has not announced itself */
+    void *sidecar;     /* from monitor_ops.begin_sidecar; NULL if it is no sidecar */
     struct blob *lock; /* the name in a check of a lock; otherwise NULL */
     bool is_watcher;   /* waits or streams, and counts for max_watchers */
     bool is_viewer;    /* streams the overview */
     bool is_gone;      /* a watcher or viewer that the next turn frees */
-    bool is_ndjson;    /* a stream: lines instead of events */
-    uint64_t etag;     /* waiting: the client has this state; streams: the last one sent */
+    bool is_ndjson;    /* a stream of JSON lines instead of Server-Sent Events */
+    uint64_t etag;     /* the state that the client has, or was last sent */
     mono_ms until;     /* when waiting ends */
 };
 TAILQ_HEAD(monitor_calls, monitor_call);
@@ -31,52 +31,59 @@ struct monitor {
     mono_ms now;                  /* time of the turn */
     struct monitor_state state;   /* as of this turn, for the requests that are being answered */
     struct monitor_calls fresh;   /* not handled yet */
-    struct monitor_calls asked;   /* monitor_answer() will answer them */
+    struct monitor_calls asked;   /* waiting for monitor_answer() */
     struct monitor_calls waiting; /* waiting for a change of the state */
     struct monitor_calls streams;
     struct {
         struct monitor_calls calls;
         uint32_t count;
-        uint64_t mark;   /* as of the last overview */
-        mono_ms look_at; /* the mark is not compared before this time */
+        uint64_t mark;   /* overview_mark() as of the last overview */
+        mono_ms look_at; /* `mark` is not compared before this time */
         mono_ms beat_at, overview_at;
     } viewers;
     uint32_t watchers, checks;
     uint32_t gone; /* number of calls with is_gone */
     mono_ms beat_at;
     struct buf body;           /* the answer being built */
-    uint64_t refused, cut_off; /* watchers */
+    uint64_t refused, cut_off; /* counts of watchers */
 };
 
 /* The page for browsers. The build makes it from the files in page/. */
 extern const unsigned char monitor_page[]; /* UTF-8, with a NUL */
 extern const char monitor_page_policy[];   /* its Content-Security-Policy */
 
-/* routes.c */
+/* routes.c: finds the route for the request's path and runs it, or refuses the request. */
 void monitor_routes_run(struct monitor_call *call);
 
 /* poll.c: answers a request to /v1/leader, now or after a change. */
 void monitor_poll_run(struct monitor *m, struct monitor_call *call);
 
-/* replies.c: these answer a request and free the call. Without content, `type` and `body` are
- * NULL. */
+/* replies.c: answers a request and frees the call, as all monitor_reply functions do. For an answer
+ * without content, `type` and `body` are NULL. */
 void monitor_reply(struct monitor_call *call, int status, const char *type, const struct buf *body);
-void monitor_reply_json(struct monitor_call *call, int status); /* `body`, and a line end */
-/* An error as raftd-http(7) describes it, {"error":{"code","message"}}. */
+/* Answers with the JSON in the monitor's `body` and a newline, and frees the call. */
+void monitor_reply_json(struct monitor_call *call, int status);
+/* Answers with an error as raftd-http(7) describes it, {"error":{"code","message"}}, and frees the
+ * call. */
 void monitor_reply_error(struct monitor_call *call, int status, int code, const char *message);
 int monitor_put_refusal(const struct http_refusal *refusal, const char *begin, struct buf *out);
-void monitor_reply_leader(struct monitor_call *call);    /* of /v1/leader */
-void monitor_reply_unchanged(struct monitor_call *call); /* the client has this state */
-void monitor_reply_cut(struct monitor_call *call);       /* closes its connection and frees it */
-/* The client of a watcher has left. Called from callbacks: the next turn frees the watcher. */
+/* Answers /v1/leader with the current state, and frees the call. */
+void monitor_reply_leader(struct monitor_call *call);
+/* Answers 304, because the client already has the current state, and frees the call. */
+void monitor_reply_unchanged(struct monitor_call *call);
+/* Closes the call's connection without an answer, and frees the call. */
+void monitor_reply_cut(struct monitor_call *call);
+/* Records that the client of a watcher has left. It may run in a callback, so the call is freed
+ * only in the next turn. */
 void monitor_call_gone(struct monitor_call *call);
 
-/* watchers.c: requests that wait for a change, and streams. These functions take over the call. */
+/* watchers.c: keeps a request to /v1/leader open until the state changes or `wait_ms` have passed.
+ * Like the next two functions, it takes ownership of the call. */
 void monitor_watchers_wait(struct monitor *m, struct monitor_call *call, uint64_t wait_ms);
 void monitor_watchers_stream(struct monitor *m, struct monitor_call *call, bool is_application);
 void monitor_watchers_view(struct monitor *m, struct monitor_call *call);
-void monitor_watchers_reap(
-    struct monitor *m); /* frees the calls of clients that are gone or too slow */
+/* Frees the calls of clients that are gone or too slow. */
+void monitor_watchers_reap(struct monitor *m);
 void monitor_watchers_turn(struct monitor *m);
 mono_ms monitor_watchers_due(const struct monitor *m);
 

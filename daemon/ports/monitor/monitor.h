@@ -30,11 +30,12 @@ enum {
     MONITOR_VIEW_MIN_MS = 50,     /* from a change to its overview */
     MONITOR_VIEW_BEAT_MS = 250,   /* the page relies on it to notice a node that hangs */
     MONITOR_IDLE_MS = 75000,      /* from an answer to the next whole request */
-    MONITOR_WAIT_MAX_MS = 600000, /* the longest ?wait= */
+    MONITOR_WAIT_MAX_MS = 600000, /* the longest time in ?wait= */
 };
 
 /* An etag has three parts, so that a poll also waits if a load balancer sends it to another member:
- * a hash of what all members say about the leader, the id of the member, and that member's own state. */
+ * a hash of what all members say about the leader, the id of the member, and that member's own
+ * state. */
 enum { MONITOR_ETAG_LEADER_SHIFT = 32, MONITOR_ETAG_MEMBER_SHIFT = 16 };
 
 static inline uint64_t monitor_etag(uint32_t leader, uint16_t member, uint16_t own_state)
@@ -51,28 +52,31 @@ struct monitor_state { /* what this node knows of the leader now */
     bool is_ready;
 };
 
-/* What the daemon answers; all are called from monitor_turn(). Their output is sent to a client, so
- * a claim to lead in it counts from then on. */
+/* The callbacks with which the daemon builds the answers. All are called from monitor_turn(). Their
+ * output is sent to a client, so a claim to lead in it counts from then on. */
 struct monitor_ops {
     void *server;
     void (*state)(void *server, struct monitor_state *out);
     void (*put_leader)(void *server, struct buf *out);              /* the body of /v1/leader */
     void (*put_ready)(void *server, bool verbose, struct buf *out); /* lines of text */
-    /* One line that says what this node is. `claim`: with its claim to lead, if it has one. */
+    /* Appends one line that says what this node is. With `claim`, the line includes its claim to
+     * lead, if it has one. */
     void (*put_health)(void *server, bool claim, struct buf *out);
     void (*put_metrics)(void *server, struct buf *out);
     void (*put_overview)(void *server, struct buf *out);
     void (*put_history)(void *server, struct buf *out);
-    bool (*put_lock_history)(void *server, struct cursor name, struct buf *out); /* false: hidden */
-    uint64_t (*overview_mark)(void *server); /* changes with leader, verdict, links and locks */
-    /* A sidecar has announced itself. `name` is valid, or NULL. The result is given back when its
-     * stream ends, which may be in monitor_close(). NULL: there are too many names. */
+    /* false if hidden */
+    bool (*put_lock_history)(void *server, struct cursor name, struct buf *out);
+    uint64_t (*overview_mark)(void *server); /* a hash of leader, verdict, links and locks */
+    /* Registers a sidecar that has announced itself. `name` is a valid name, or NULL. Returns NULL
+     * if there are too many names. Otherwise end_sidecar() gets the result when the stream ends,
+     * which may be in monitor_close(). */
     void *(*begin_sidecar)(void *server, const char *name);
     void (*end_sidecar)(void *server, void *sidecar);
-    /* monitor_answer() answers it, once, now or later. */
+    /* These two must call monitor_answer() once, now or later. */
     void (*status)(void *server, struct monitor_call *call);
     void (*members)(void *server, struct monitor_call *call);
-    void (*check_lock)(void *server, struct monitor_call *call); /* monitor_answer_lock() does */
+    void (*check_lock)(void *server, struct monitor_call *call); /* calls monitor_answer_lock() */
 };
 
 struct monitor_config {
@@ -80,32 +84,35 @@ struct monitor_config {
     const char *listen[HTTP_LISTEN_MAX]; /* "host:port" or "unix:/path" */
     uint32_t watchers_max;
     uint32_t beat_ms;             /* between two heartbeats on a stream */
-    struct tls_context *tls;      /* TCP listeners speak HTTPS; NULL: plain HTTP. Counted */
+    struct tls_context *tls;      /* for HTTPS on TCP; NULL for plain HTTP. Reference-counted */
     const struct buf *host_names; /* as in http_server_config */
     struct cursor document;       /* the answer to /v1/openapi.json; borrowed */
 };
 
-/* 0; -RD_ENO_ADDRESS or -RD_ECONFIG after one log line. With a listen_count of 0 it does not
- * listen. */
+/* Opens the [http] port, or no socket if listen_count is 0. Returns 0, or -RD_ENO_ADDRESS or
+ * -RD_ECONFIG after logging the reason. */
 int monitor_open(struct event_base *base, const struct monitor_config *config,
                  const struct monitor_ops *ops, struct monitor **out);
-void monitor_close(struct monitor *m); /* NULL is allowed; open connections are closed */
-/* New HTTPS connections use these certificates. Does nothing without HTTPS. */
+/* Closes the port and its connections, and frees `m`, which may be NULL. */
+void monitor_close(struct monitor *m);
+/* Makes new HTTPS connections use these certificates. Does nothing without HTTPS. */
 void monitor_set_tls(struct monitor *m, struct tls_context *tls);
 
 /* Answers 200 with the JSON as body. Frees the call. */
 void monitor_answer(struct monitor_call *call, const void *json, size_t json_size);
 
-const struct blob *monitor_lock_name(const struct monitor_call *call); /* borrowed */
-/* Answers 200 or 503 with one line. Frees the call. */
+/* Returns the name of the lock that this health check asks about. The call keeps ownership. */
+const struct blob *monitor_lock_name(const struct monitor_call *call);
+/* Answers the health check of a lock with one line of text, and with 200 if `is_held_here`, or else
+ * 503. Frees the call. */
 void monitor_answer_lock(struct monitor_call *call, bool is_held_here, const char *line);
 
 /* Answers requests and reports changes to watchers. Call it once per turn, outside callbacks.
  * `now` is the time of the turn. */
 void monitor_turn(struct monitor *m, mono_ms now);
-/* When the next turn has work for it; UINT64_MAX: no time is set. */
+/* Returns when the port next needs a turn, or UINT64_MAX. */
 mono_ms monitor_due(const struct monitor *m);
-/* Does any client wait for a change of the state? */
+/* Returns true if any client waits for a change of the state, or streams it. */
 bool monitor_has_watchers(const struct monitor *m);
 
 void monitor_stats_get(const struct monitor *m, struct http_stats *out);

@@ -22,8 +22,9 @@ struct poll_request {
     uint64_t wait_ms;
 };
 
-/* Returns true if the client has nothing to learn. A member compares the whole of its own etags, so
- * that its clients learn when it stops leading. The own state of another member is irrelevant here. */
+/* Returns true if the client's etag `given` shows that it already has the current state. For an
+ * etag from this member, all parts are compared, so that its clients learn when it stops leading.
+ * For an etag from another member, only the part about the leader is. */
 static bool is_current(uint64_t given, uint64_t own)
 {
     const uint64_t difference = given ^ own;
@@ -64,7 +65,8 @@ static enum client_state state_by_etag(const char *text, size_t size, uint64_t o
     return size == 0 || is_word(text, size, "null") ? CLIENT_OUTDATED : CLIENT_MALFORMED;
 }
 
-/* `tags` is a list as in If-None-Match. */
+/* Evaluates a comma-separated list of etags, as in If-None-Match, against this member's etag `own`.
+ * The best match counts. */
 static enum client_state state_by_etags(const char *tags, uint64_t own)
 {
     enum client_state state = CLIENT_MALFORMED;

@@ -14,7 +14,7 @@ struct monitor_route {
     const char *path;
     void (*run)(struct monitor *m, struct monitor_call *call); /* `m->body` is empty */
 
-    /* The rest only describes it, as in struct http_operation. */
+    /* The remaining fields are only documentation, as in struct http_operation. */
     const char *id, *help;
     const struct http_outcome *outcomes;
     const struct http_parameter *parameters; /* may be NULL */
@@ -22,7 +22,8 @@ struct monitor_route {
 
 /* ---- Answers ---- */
 
-/* A generated client writes `verbose=false`. */
+/* Returns true if the query has the parameter `flag`, unless its value means no. Generated clients
+ * write `verbose=false`. */
 static bool has_flag(const struct monitor_call *call, const char *flag)
 {
     const char *rest = http_query(call->request);
@@ -47,7 +48,8 @@ static void put_paths(struct buf *out)
     }
 }
 
-/* The text is for curl, and for health checks without a path. */
+/* Answers / with the web page for a browser, and otherwise with a list of the paths. That text is
+ * for curl, and for health checks without a path. */
 static void run_index(struct monitor *m, struct monitor_call *call)
 {
     http_put_header(call->request, "Vary", "Accept");
@@ -126,7 +128,9 @@ void monitor_answer_lock(struct monitor_call *call, bool is_held_here, const cha
     monitor_reply(call, is_held_here ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
 }
 
-/* A browser or a proxy on this host asks for a page or a client that may be anywhere. */
+/* Returns true if the request may announce an application: it has to come from this host, and
+ * neither from a browser nor from a proxy, which act for a page or a client that may be
+ * anywhere. */
 static bool may_announce(const struct http_request *r)
 {
     static const char *const of_proxies[] = {"Forwarded",         "Via",
@@ -371,7 +375,8 @@ static void refuse_path(struct monitor_call *call)
     monitor_reply_error(call, 404, -RD_ENOT_FOUND, text);
 }
 
-/* Elsewhere, a check could take the answer for one about that lock. */
+/* Returns true if this path tolerates the parameter ?lock=. Other paths refuse it, because a health
+ * check could mistake their answer for one about that lock. */
 static bool may_name_lock(const struct monitor_route *route, const char *path)
 {
     return route->run == run_history || strcmp(path, "/") == 0 || strcmp(path, "/metrics") == 0 ||

@@ -80,8 +80,8 @@ void monitor_watchers_wait(struct monitor *m, struct monitor_call *call, uint64_
 
 /* ---- Streams ---- */
 
-/* Sends one piece. If the client reads too slowly, nothing is stored for it and it is
- * disconnected. */
+/* Sends `text` on the call's stream. A client that reads too slowly is disconnected instead, so
+ * that nothing piles up for it. */
 static void stream_put(struct monitor_call *call, const struct buf *text)
 {
     struct monitor *m = call->monitor;
@@ -104,15 +104,16 @@ static void put_state(struct monitor *m, bool is_ndjson)
     buf_put_str(&m->body, is_ndjson ? "\n" : "\n\n");
 }
 
-/* A heartbeat has no claim. It tells the client that nothing has changed; a client that needs a
- * claim asks for one. */
+/* Puts a heartbeat into `m->body`, which shows the client that nothing has changed. It has no claim
+ * to lead; a client that needs one asks for it. */
 static void put_beat(struct monitor *m, bool is_ndjson)
 {
     m->body.size = 0;
     buf_put_str(&m->body, is_ndjson ? "{\"event\":\"hb\"}\n" : "event: hb\ndata: {}\n\n");
 }
 
-/* False: the request was answered instead. */
+/* Starts the stream if `admits` accepts the call. Returns false if the request got a final answer
+ * instead. */
 static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monitor_call *))
 {
     const char *type = call->is_ndjson ? HTTP_TYPE_NDJSON : HTTP_TYPE_EVENTS;
@@ -219,7 +220,8 @@ void monitor_watchers_view(struct monitor *m, struct monitor_call *call)
     }
 }
 
-/* Each overview replaces the one before, so they do not pile up for a slow client. */
+/* Sends what `put` builds to all viewers. A slow viewer is skipped, because each overview replaces
+ * the one before. */
 static void viewers_send(struct monitor *m, void (*put)(struct monitor *m, bool is_ndjson))
 {
     struct monitor_call *call;
@@ -250,7 +252,7 @@ static void viewers_turn(struct monitor *m)
     }
     m->viewers.look_at = m->now + MONITOR_VIEW_MIN_MS;
     if (m->ops.overview_mark(m->ops.server) != m->viewers.mark) {
-        /* not at once, or each hand-over would show as a moment without a leader */
+        /* Not at once, or each handover would show as a moment without a leader. */
         m->viewers.overview_at = mono_earlier(m->viewers.overview_at, m->viewers.look_at);
     }
     if (m->now >= m->viewers.overview_at) {
