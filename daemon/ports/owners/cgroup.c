@@ -12,8 +12,9 @@
 #include "base/buf.h"
 #include "base/mem.h"
 
-enum { SEARCHED_MAX = 256 };                    /* groups */
-enum { LARGE_GROUP = 64, REMEMBERED_MS = 250 }; /* processes; how long their list is used */
+enum { SEARCHED_MAX = 256 }; /* groups that one search visits */
+/* size from which a list is cached, and for how long */
+enum { LARGE_GROUP = 64, REMEMBERED_MS = 250 };
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
 
 const char *cgroup_mount(void)
@@ -29,7 +30,8 @@ const char *cgroup_mount(void)
     return NULL;
 }
 
-/* The root group has no type. */
+/* Returns 0 if the group is a domain, -EOPNOTSUPP if it is threaded, -EINVAL if it is the root
+ * group, which has no type, or another -errno. */
 static int check_type(int group)
 {
     char type[16] = "";
@@ -75,7 +77,8 @@ int cgroup_open_events(int group)
     return openat(group, "cgroup.events", O_RDONLY | O_CLOEXEC);
 }
 
-/* Only an empty group can be removed, and systemd removes it at once. */
+/* Reads whether the group has processes. A removed group counts as empty: only an empty group can
+ * be removed, and systemd removes it at once. */
 enum cgroup_state cgroup_state(int events)
 {
     char text[128] = "";
@@ -131,7 +134,7 @@ static bool cgroup_lists(int group, pid_t pid)
     return is_listed;
 }
 
-/* The list of this group, or else the oldest one. */
+/* Returns the cache entry of the group with this id, or else the oldest entry. */
 static struct cgroup_processes *place_for(struct cgroup_memory *m, uint64_t id)
 {
     struct cgroup_processes *oldest = m->lists;
@@ -171,7 +174,8 @@ void cgroup_memory_done(struct cgroup_memory *m)
     }
 }
 
-/* Appends the groups right below this one, as far as there is space. Closes `group`. */
+/* Opens the groups right below `group` and appends them to `groups`, as far as there is space.
+ * Closes `group`, and returns the new count. */
 static uint32_t add_children(int group, int groups[SEARCHED_MAX], uint32_t count)
 {
     DIR *dir = fdopendir(group);

@@ -10,17 +10,22 @@
 
 enum cgroup_state { CGROUP_UNKNOWN, CGROUP_POPULATED, CGROUP_EMPTY };
 
-const char *cgroup_mount(void); /* NULL: there is none */
-/* `path` begins with a slash. A descriptor, or -errno. -EINVAL: the path has "..", or the group is
- * the root. -EOPNOTSUPP: it is threaded, so it can be empty while its processes run. */
+const char *cgroup_mount(void); /* Returns the path at which cgroup2 is mounted, or NULL. */
+/* Opens the group at `path`, which begins with a slash, and returns its descriptor or -errno.
+ * -EINVAL means that the path has "..", or that the group is the root. -EOPNOTSUPP means that the
+ * group is threaded, so it can be empty while its processes run. */
 int cgroup_open(const char *mount, const char *path);
-uint64_t cgroup_id(int group); /* 0: unknown */
-/* A descriptor that signals changes by EPOLLPRI, or -1. */
+/* Returns the id (the inode number) of an open group, or 0 if it is unknown. */
+uint64_t cgroup_id(int group);
+/* Opens the group's cgroup.events, which signals changes by EPOLLPRI. Returns the descriptor, or
+ * -1. */
 int cgroup_open_events(int group);
-enum cgroup_state cgroup_state(int events); /* with the groups below it */
+/* Returns whether a group, including those below it, has processes. `events` comes from
+ * cgroup_open_events(). */
+enum cgroup_state cgroup_state(int events);
 
 enum { CGROUP_REMEMBERED = 16 };
-struct cgroup_memory { /* the processes of large groups. All zeros: none */
+struct cgroup_memory { /* caches the processes of large groups; empty if all zeros */
     struct cgroup_processes {
         uint64_t id;
         mono_ms until;
@@ -30,10 +35,12 @@ struct cgroup_memory { /* the processes of large groups. All zeros: none */
 };
 void cgroup_memory_done(struct cgroup_memory *m);
 
-/* Is the process in the group itself, or was it a moment ago? Thousands of clients may share a
- * group, and its list is too long to be read for each of them. */
+/* Returns true if the process is in the group itself, or was a moment ago. The list of a large
+ * group is cached in `m`, because thousands of clients may share a group, and it is too long to be
+ * read for each of them. */
 bool cgroup_lists_lately(struct cgroup_memory *m, int group, pid_t pid, mono_ms now);
-/* Is the process, or the group with this id, in the group or below it? Exactly one is 0. */
+/* Returns true if the process `pid`, or the group with this `id`, is in `group` or below it.
+ * Exactly one of `pid` and `id` must be 0. */
 bool cgroup_contains(int group, pid_t pid, uint64_t id);
 
 #endif

@@ -18,22 +18,22 @@
 #include "ports/owners/cgroup.h"
 
 enum {
-    TICK_MS = 1000, /* the kernel drops a delayed event if the group is removed */
+    TICK_MS = 1000, /* polling interval: the kernel drops a delayed event if the group is removed */
     /* A process leaves its group a moment before it has ended. If it takes longer, it has moved. */
     ASTRAY_MS = 500,
     ASTRAY_POLL_MS = 2,
     SWEPT_PER_TICK = 1024,
     EVENTS_MAX = 64,
-    LOGGED_MAX = 16, /* revocations of one owner */
+    LOGGED_MAX = 16, /* logged revocations per owner */
     BUCKETS = 1024,
-    OWNERS_SURE = 256, /* are watched, however few descriptors are left */
+    OWNERS_SURE = 256, /* groups that are watched however few descriptors are left */
     FULL_SAID_MS = 60000,
 };
 
 enum fate { WATCHED, ENDED, DISMISSED };
 
 struct group {
-    struct owner owner; /* first */
+    struct owner owner; /* must be the first field */
     LIST_ENTRY(group) link, number_link, pid_link;
     struct owners *all;
     uint64_t number, id;
@@ -41,22 +41,22 @@ struct group {
     bool is_listed;
     enum fate fate;
     int events;
-    pid_t pid; /* the witness, with `pidfd`. 0: it is `end` */
+    pid_t pid; /* the witness, with `pidfd`; 0 if the socket `end` is the witness */
     int pidfd;
     struct tcp_end end;
     mono_ms verified_at;  /* when the group last listed the process */
-    mono_ms astray_since; /* the witness exists outside the group; 0: it does not */
-    mono_ms linger_ms;    /* the longest that the client has named */
-    mono_ms revoke_at;    /* if it has ended */
+    mono_ms astray_since; /* since when the witness exists outside the group; else 0 */
+    mono_ms linger_ms;    /* the longest linger time that the client has named */
+    mono_ms revoke_at;    /* when its leases are revoked, once it has ended */
     uint32_t logged;
 };
 
 struct owners {
     struct entrance *entrance;
-    const char *mount; /* NULL: there is none */
+    const char *mount; /* NULL if cgroup2 is not mounted */
     int epoll;         /* libevent has no EPOLLPRI */
     LIST_HEAD(, group) groups;
-    LIST_HEAD(, group) by_number[BUCKETS], by_pid[BUCKETS]; /* a group of the list has the pid 0 */
+    LIST_HEAD(, group) by_number[BUCKETS], by_pid[BUCKETS]; /* a listed group has the pid 0 */
     uint32_t count, sidecars;
     uint64_t descriptors; /* client_limit_descriptors() */
     mono_ms full_said_until;
@@ -64,10 +64,10 @@ struct owners {
     uint64_t numbers, revoked;
     char *paths[OWNERS_LISTED_MAX];
     uint32_t paths_count;
-    uint64_t list; /* counts the lists */
+    uint64_t list; /* the version of `paths` */
     bool sees_tcp;
     bool is_woken;
-    bool is_busy;     /* a group is astray, or has ties although it is not watched */
+    bool is_busy;     /* a witness has left its group, or an unwatched group has bindings */
     bool has_backlog; /* of revocations that could not start yet */
     mono_ms tick_at, poll_at;
 };
@@ -113,7 +113,8 @@ static void group_free(struct group *g)
     mem_free(g);
 }
 
-/* False: the process cannot be watched, and the witness is the same as before. */
+/* Makes the process or socket in `origin` the group's witness. Returns false, and keeps the old
+ * witness, if the process cannot be watched. */
 static bool take_witness(struct group *g, const struct origin *origin)
 {
     if (origin->pid && origin->pid == g->pid) {
@@ -138,7 +139,8 @@ static bool witness_is_gone(const struct group *g)
     return g->pid ? poll(&process, 1, 0) == 1 && process.revents & POLLIN : tcp_is_closed(&g->end);
 }
 
-/* A new descriptor has the lowest free number, so a high one shows that few are left. */
+/* Returns true if one more group may be watched, and otherwise logs a rate-limited warning. A new
+ * descriptor has the lowest free number, so a high `directory` shows that few are left. */
 static bool has_room(struct owners *o, int directory)
 {
     const bool lacks_descriptors = (uint64_t)directory >= o->descriptors && o->count >= OWNERS_SURE;
@@ -156,7 +158,7 @@ static bool has_room(struct owners *o, int directory)
     return false;
 }
 
-/* NULL: it cannot be watched. */
+/* Starts watching the group that is open as `directory`. Returns NULL if it cannot be watched. */
 static struct group *group_new(struct owners *o, int directory, const char *path,
                                const struct origin *origin, bool is_listed)
 {
@@ -191,7 +193,9 @@ static void note_astray(struct group *g)
     g->all->is_busy = true;
 }
 
-/* The children of a client that has moved may outlive it, so its end proves nothing any more. */
+/* Checks whether a watched group has ended, or its client has moved to another group. In that case
+ * it is no longer watched, because the client's children may outlive it, so its end proves
+ * nothing. */
 static void examine(struct group *g)
 {
     if (g->fate != WATCHED) {
@@ -232,7 +236,8 @@ static bool may_tie(const struct call *call)
     return call->method->kind == CALL_WRITE || call->method->flags & METHOD_URGENT;
 }
 
-/* A client that connects again is the same owner. `pid` is 0 for a group of the list. */
+/* Returns the watched group with this id and client, or NULL, so that a client that reconnects
+ * keeps its owner. `pid` is 0 for a group of [api] lease_cgroup. */
 static struct group *find_watched(const struct owners *o, pid_t pid, uint64_t id)
 {
     struct group *g;
@@ -246,8 +251,9 @@ static struct group *find_watched(const struct owners *o, pid_t pid, uint64_t id
     return g;
 }
 
-/* NULL: the client is not in the group. One in a container may send a path that means another group
- * here. */
+/* Checks that the client is in the group `path`, and returns that group, which is then watched.
+ * Returns NULL if it cannot be watched, or if the client is not in it: a client in a container may
+ * send a path that means another group here. */
 static struct group *verify(struct owners *o, const struct origin *origin, const char *path,
                             bool is_listed)
 {
@@ -295,7 +301,7 @@ void owners_check_named(struct owners *o, struct call *call, struct origin *orig
     }
 }
 
-/* ---- Groups of the list ---- */
+/* ---- Groups of [api] lease_cgroup ---- */
 
 static bool is_in_list(const struct owners *o, const char *path)
 {
@@ -351,7 +357,8 @@ static void look_up(struct origin *origin, int fd)
     }
 }
 
-/* A connection that outlives its owner gets no other one, because its client has moved. */
+/* Makes the client's listed group the owner of the call's lease. A connection that outlives its
+ * owner gets no other one, because its client has moved. */
 void owners_check_listed(struct owners *o, struct call *call, struct origin *origin, int fd)
 {
     if (!may_tie(call)) {
@@ -410,7 +417,8 @@ static void take_events(struct owners *o)
     }
 }
 
-/* True: the next turn has to visit it, too. */
+/* Checks one group, revokes its leases if it has ended, and frees it if it is no longer needed.
+ * Returns true if the next turn has to visit it, too. */
 static bool visit(struct group *g, bool is_tick)
 {
     struct owner *owner = &g->owner;
@@ -480,7 +488,7 @@ void owners_wake(struct owners *o)
     o->is_woken = true;
 }
 
-/* ---- Life ---- */
+/* ---- Opening and closing ---- */
 
 struct owners *owners_open(struct entrance *entrance)
 {

@@ -4,9 +4,9 @@
  * client's process, or for TCP the socket that was used last. A witness that stays shows that the
  * client has moved to another group. Then, and after any failure, the TTL applies.
  *
- * One turn:  owners_take() after calls_begin(), and after the transports have started their calls.
- * Threads:   loop thread only.
- * Limits:    one owner for each sidecar, and OWNERS_SPARE more. Each has two descriptors.
+ * One turn: owners_take() after calls_begin(), and after the transports have started their calls.
+ * Threads: loop thread only.
+ * Limits: one owner for each sidecar, and OWNERS_SPARE more. Each has two descriptors.
  * Ownership: calls_done() comes before owners_close(). */
 #ifndef RAFTD_PORTS_OWNERS_OWNERS_H
 #define RAFTD_PORTS_OWNERS_OWNERS_H
@@ -20,40 +20,52 @@ enum { OWNERS_SPARE = 1024, OWNERS_LISTED_MAX = 8 };
 
 struct owners;
 
-struct origin {      /* what is known about one connection. All zeros: nothing yet */
-    uint64_t number; /* of its owner; 0: it has none */
-    uint64_t list;   /* the number of the list that it was compared with */
+struct origin {      /* what is known about the client of one connection; all zeros at first */
+    uint64_t number; /* of its owner; 0 if it has none */
+    uint64_t list;   /* the version of [api] lease_cgroup that it was compared with */
     pid_t pid;       /* of the client of a Unix socket */
     uint64_t group;  /* the id of the group of a TCP socket */
     struct tcp_end end;
 };
 
-/* Revocations are calls of `entrance`. It may be NULL, if only owners_trouble() is needed. */
+/* Creates the watcher of control groups. It revokes leases through calls of `entrance`, which may
+ * be NULL if only owners_trouble() is needed. */
 struct owners *owners_open(struct entrance *entrance);
-void owners_close(struct owners *o); /* NULL is allowed */
-/* `descriptors`: that the process may have. */
+/* Stops watching all groups, and frees `o`, which may be NULL. */
+void owners_close(struct owners *o);
+/* Sets how many groups may be watched, from the limit of sidecars and the process's limit of open
+ * files. */
 void owners_make_room(struct owners *o, uint32_t sidecars, uint64_t descriptors);
-uint64_t owners_descriptors(const struct owners *o); /* at most so many are open now */
+/* Returns an upper bound for the descriptors that the watched groups use now. */
+uint64_t owners_descriptors(const struct owners *o);
 /* Sets the groups of [api] lease_cgroup. Each path begins with a slash, and is copied. */
 void owners_set_list(struct owners *o, const char *const *paths, uint32_t count);
 bool owners_has_list(const struct owners *o);
 
-/* For transports, before calls_start(). A call that neither grants nor renews costs nothing. */
-/* The client with this process id has named its group. Its work may go on for `linger_ms` after the
- * group has ended, as a floating address does, and its leases are not revoked before. */
+/* Transports call the next two functions before calls_start(). A call that neither grants nor
+ * renews a lease costs nothing. */
+/* Makes the control group `path`, which the client has named, the owner of the call's lease, if
+ * process `pid` really is in it. The client's work may continue for `linger_ms` after the group has
+ * ended, as a virtual IP does, and its leases are not revoked before that. */
 void owners_check_named(struct owners *o, struct call *call, struct origin *origin, pid_t pid,
                         const struct blob *path, uint32_t linger_ms);
-/* The client at the other end of the TCP or Unix socket `fd` may be in a group of the list. */
+/* Makes a group of [api] lease_cgroup the owner of the call's lease, if the client at the other end
+ * of the TCP or Unix socket `fd` is in that group. */
 void owners_check_listed(struct owners *o, struct call *call, struct origin *origin, int fd);
 
-int owners_fd(const struct owners *o); /* when it is readable, call owners_wake(). -1: none */
+/* Returns the descriptor whose readability has to cause owners_wake(), or -1. */
+int owners_fd(const struct owners *o);
 void owners_wake(struct owners *o);
 void owners_take(struct owners *o);
-mono_ms owners_due(const struct owners *o); /* UINT64_MAX: no time is set */
+/* Returns when the watched groups next need a turn, or UINT64_MAX. */
+mono_ms owners_due(const struct owners *o);
 
-/* Why the leases of this group of the list cannot end early. NULL: they can. */
+/* Returns why the leases of this group of [api] lease_cgroup cannot end early, or NULL if they
+ * can. */
 const char *owners_trouble(const struct owners *o, const char *path);
-uint64_t owners_leases(const struct owners *o, const char *path); /* tied now. NULL: to any group */
+/* Returns how many leases are bound to the listed group `path`, or to any group if `path` is
+ * NULL. */
+uint64_t owners_leases(const struct owners *o, const char *path);
 uint64_t owners_revoked(const struct owners *o);
 
 #endif

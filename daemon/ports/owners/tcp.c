@@ -28,7 +28,8 @@ void tcp_prepare(void)
     }
 }
 
-/* The kernel answers within send(). 0, or -errno. */
+/* Sends one sock_diag request and reads the reply, which the kernel produces within send(). Returns
+ * 0, or -errno. */
 static int exchange(const struct tcp_end *end, struct answer *out)
 {
     const struct {
@@ -57,7 +58,8 @@ static int exchange(const struct tcp_end *end, struct answer *out)
     return out->head.nlmsg_type == SOCK_DIAG_BY_FAMILY ? 0 : -EIO;
 }
 
-/* If there is no such connection, the kernel answers with a listener on its port. */
+/* Asks the kernel about the socket `end`, and returns 0 or -errno. If there is no such connection,
+ * the kernel answers with a listener on its port, for which the result is -ENOENT. */
 static int ask(const struct tcp_end *end, struct answer *out)
 {
     memset(out, 0, sizeof *out);
@@ -105,7 +107,8 @@ static void put_address(const union address *a, uint16_t *port, uint32_t host[4]
     }
 }
 
-/* The kernel itself looks for IPv4 if both addresses are mapped. */
+/* Finds the local socket that is connected from `from` to `to`, and returns false if there is none.
+ * The kernel itself searches IPv4 if both addresses are IPv4-mapped. */
 static bool find(const union address *from, const union address *to, struct tcp_end *end,
                  struct answer *out)
 {
@@ -121,7 +124,8 @@ static bool find(const union address *from, const union address *to, struct tcp_
     return true;
 }
 
-/* After a reset, the ports may belong to another client. Then the second getpeername() fails. */
+/* Finds the client's end of the connection `fd`, and returns false if it cannot. After a reset, the
+ * ports may belong to another client, which the second getpeername() detects by failing. */
 static bool find_client(int fd, struct tcp_end *end, struct answer *out)
 {
     union address here = {.v6 = {0}}, there = {.v6 = {0}};
@@ -138,7 +142,8 @@ uint64_t tcp_find_client(int fd, struct tcp_end *out)
     return find_client(fd, out, &answer) ? group_in(&answer) : 0;
 }
 
-/* The kernel reports the uid 0 for a socket that was closed. */
+/* Finds the user that owns the client's end of `fd`. A closed socket gives false, because the
+ * kernel reports the uid 0 for it. */
 bool tcp_find_client_user(int fd, uid_t *out)
 {
     struct tcp_end end;
@@ -151,7 +156,8 @@ bool tcp_find_client_user(int fd, uid_t *out)
     return true;
 }
 
-/* A closed socket stays for a while, without an inode. ESTALE: another one has its ports. */
+/* Returns true if no process has the socket any more. A closed socket stays for a while without an
+ * inode, and ESTALE means that another socket has its ports. */
 bool tcp_is_closed(const struct tcp_end *end)
 {
     struct answer answer;
@@ -160,7 +166,8 @@ bool tcp_is_closed(const struct tcp_end *end)
     return code ? code == -ENOENT || code == -ESTALE : answer.socket.idiag_inode == 0;
 }
 
-/* Asks about a listener of its own. */
+/* Returns true if the kernel reports the control groups of TCP sockets, which it tests with a
+ * temporary listener. */
 bool tcp_reports_groups(void)
 {
     union address here = {.v4 = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}}};

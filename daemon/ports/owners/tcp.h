@@ -15,12 +15,16 @@ struct tcp_end {
 /* Opens the socket for these queries now, so that they also work when no descriptor is left. */
 void tcp_prepare(void);
 
-/* Returns the id of the control group in which the other end of `fd` was made. 0: it is unknown, or
- * the client is on another host or in another network namespace. */
+/* Returns the id of the control group in which the other end of `fd` was created, and identifies
+ * that end in `out`. Returns 0 if the group is unknown, or the client is on another host or in
+ * another network namespace. */
 uint64_t tcp_find_client(int fd, struct tcp_end *out);
-/* Finds the user that has made the other end. False: it is unknown, or that end is closed. */
+/* Finds the user that has created the other end of `fd`. Returns false if the user is unknown, or
+ * that end is closed. */
 bool tcp_find_client_user(int fd, uid_t *out);
-bool tcp_is_closed(const struct tcp_end *end); /* no process has it any more. False if unknown */
+/* Returns true if no process has this socket open any more, and false if one does or it is
+ * unknown. */
+bool tcp_is_closed(const struct tcp_end *end);
 bool tcp_reports_groups(void);
 
 #endif
