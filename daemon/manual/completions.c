@@ -12,13 +12,13 @@ enum value_kind {
     VALUE_TEXT,
     VALUE_FILE,
     VALUE_DIRECTORY,
-    VALUE_MEMBER,  /* asked of raftd when it is completed */
+    VALUE_MEMBER,  /* the completion asks raftd for the members */
     VALUE_COMMAND, /* from here on, the values are a list of words */
     VALUE_LEVEL,
     VALUE_CLUSTER_LEVEL,
 };
 
-/* By the placeholder, which is what people go by, too. */
+/* Returns the kind of value that a placeholder in the help, such as FILE, stands for. */
 static enum value_kind kind_of(const char *placeholder)
 {
     static const struct {
@@ -50,7 +50,7 @@ static enum value_kind kind_of(const char *placeholder)
 
 static enum value_kind option_kind(const struct option *o)
 {
-    /* "D" is a duration for some. */
+    /* For some options, "D" is a duration and not a directory. */
     return o->kind == OPTION_TEXT ? kind_of(o->value) : VALUE_TEXT;
 }
 
@@ -75,7 +75,7 @@ static void put_names(struct buf *out)
     }
 }
 
-struct shell { /* how it offers the values of each kind */
+struct shell { /* the code with which a shell offers the values of each kind */
     const char *actions[VALUE_COMMAND];
     const char *words_begin, *words_end; /* around a list of words */
 };
@@ -108,7 +108,7 @@ static void put_option_action(struct buf *out, const struct shell *shell, const 
     }
 }
 
-/* The long and the short name. */
+/* Appends the option's long name and, after `between`, its short name if it has one. */
 static void put_option(struct buf *out, const struct option *o, const char *between)
 {
     buf_printf(out, "--%s", o->name);
@@ -117,8 +117,8 @@ static void put_option(struct buf *out, const struct option *o, const char *betw
     }
 }
 
-/* All options that take a value. */
-/* Options of different commands may have the same name, and a shell wants each pattern once. */
+/* Returns true if option `id` takes a value and is the first with its name. Options of different
+ * commands may have the same name, and a shell wants each pattern once. */
 static bool is_first_with_value(uint32_t id)
 {
     uint32_t first = 0;
@@ -129,6 +129,7 @@ static bool is_first_with_value(uint32_t id)
     return first == id && ctl_options[id].value;
 }
 
+/* Appends the names of all options that take a value. */
 static void put_valued(struct buf *out, const char *before, const char *between)
 {
     for (uint32_t i = 0; i < OPT_COUNT; i++) {
@@ -220,7 +221,8 @@ int completions_bash(const char *which, struct buf *out)
 /* The blank means a value for which there is nothing to offer. */
 static const struct shell zsh = {{" ", "_files", "_files -/", "_raftctl_members"}, "(", ")"};
 
-/* Within '...', where \ : [ ] mean something to _arguments and _describe. */
+/* Appends text for use within '...' in zsh, and escapes \ : [ ], which mean something to _arguments
+ * and _describe. */
 static void zsh_text(struct buf *out, const char *text)
 {
     for (; *text; text++) {
@@ -233,7 +235,8 @@ static void zsh_text(struct buf *out, const char *text)
     }
 }
 
-/* + and = : the value may stand in the same word. */
+/* Appends the specification of an option for zsh's _arguments. Its + and = allow the value in the
+ * same word as the option. */
 static void zsh_option(struct buf *out, const struct option *o)
 {
     const char *plus = o->value ? "+" : "";

@@ -14,50 +14,57 @@
 #include "base/buf.h"
 
 struct template_list {
-    const char *name;                              /* NULL ends the table */
-    int (*put)(const char *word, struct buf *out); /* `word` after the name, "" when none; 0, or -1:
-                                                  * there is nothing of that name */
+    const char *name; /* NULL ends the table */
+    /* `word` follows the name, or is "". Returns 0, or -1 if `word` is unknown */
+    int (*put)(const char *word, struct buf *out);
 };
 
-/* What main() does: argv is the template, then NAME=VALUE for each "@NAME@" within a line. The exit
- * status: 1, with the reason on standard error, when a list or a file is not there. */
+/* Expands a template to stdout, and returns the exit status for main(). argv has the template's
+ * path, and then NAME=VALUE for each "@NAME@". Returns 1, with the reason on stderr, if a list or a
+ * file is missing. */
 int template_main(int argc, char *const *argv, const struct template_list *lists);
 
 /* ---- roff.c: appends sentences of the tables as mdoc text ---- */
 
-/* Lines of at most 78 characters, each sentence on a new one as mandoc wants it, nothing of it taken
- * for a macro; `quoted` words in quotes. "\n\n" begins a paragraph. */
+/* Appends text as mdoc, in lines of at most 78 characters, with each sentence on a new line as
+ * mandoc wants it. It escapes what could be taken for a macro, and puts `quoted` words into quotes.
+ * "\n\n" begins a paragraph. */
 void roff_put_text(struct buf *out, const char *text);
 
-/* Lines as they stand, kept so (a display). */
+/* Appends text as a literal mdoc display, which keeps its line breaks. */
 void roff_put_display(struct buf *out, const char *text);
 
-/* One word as an argument of a macro. */
+/* Appends one word, escaped for use as the argument of an mdoc macro. */
 void roff_put_word(struct buf *out, const char *word);
 
 /* ---- completions.c: the commands and options of raftctl, as code for each shell ---- */
 
-/* Cases for bash, by `which`: "valued" (the options that take a value), "values" (what the value
- * may be), "commands", "globals", "options" (of each command), "arguments". */
+/* Appends the part `which` of the bash completion: "valued" (the options that take a value),
+ * "values" (what the value may be), "commands", "globals", "options" (of each command) or
+ * "arguments". Returns 0, or -1 for another word. */
 int completions_bash(const char *which, struct buf *out);
-/* Elements of arrays and cases for zsh: "commands", "globals", "cases". */
+/* Appends the part `which` of the zsh completion: "commands", "globals" or "cases". Returns 0, or
+ * -1 for another word. */
 int completions_zsh(const char *which, struct buf *out);
-/* For fish: "valued" (a case with the options that take a value), "commands" (all of them, as
- * `complete` commands). */
+/* Appends the part `which` of the fish completion: "valued" (a case with the options that take a
+ * value) or "commands" (all `complete` commands). Returns 0, or -1 for another word. */
 int completions_fish(const char *which, struct buf *out);
 
-/* operations.c: the lists about an HTTP port for its manual page. /v1/openapi.json has the same
- * facts. `word` is the port: "api" or "http". */
+/* operations.c: these append the paths, answers or errors of an HTTP port for its manual page.
+ * /v1/openapi.json has the same facts. `word` is the port, "api" or "http"; another word gives
+ * -1. */
 int operations_put_paths(const char *word, struct buf *out);
 int operations_put_answers(const char *word, struct buf *out);
 int operations_put_errors(const char *word, struct buf *out);
 
-/* problems.c: the table of core/health/problem_codes.h, for a manual page and for docs/symptoms.md. */
+/* problems.c: these append the table of core/health/problem_codes.h, for a manual page and for
+ * docs/symptoms.md. */
 int problems_put_roff(const char *word, struct buf *out);
 int problems_put_markdown(const char *word, struct buf *out);
 
-/* markdown.c: the sections, paragraphs and fenced commands of a page of docs/, without its title.
- * So the manual has the commands that the tests run. 0, or -1: the file cannot be read. */
+/* markdown.c: appends the sections, paragraphs and fenced commands of a page of docs/ as mdoc,
+ * without its title. So the manual has the commands that the tests run. Returns 0, or -1 if the
+ * file cannot be read. */
 int markdown_put(const char *path, struct buf *out);
 
 #endif

@@ -5,9 +5,9 @@
 
 struct page {
     struct buf *out;
-    struct buf text; /* of the paragraph, or the commands, so far */
+    struct buf text; /* the current paragraph or fenced block, so far */
     bool is_fenced;
-    bool needs_break; /* something stands before, in the same section */
+    bool needs_break; /* the section already has a block */
 };
 
 static void end_block(struct page *p)
@@ -24,7 +24,8 @@ static void end_block(struct page *p)
     }
 }
 
-/* Without what makes bold, and of a link only its words. */
+/* Appends a line of Markdown without the markers for bold, and with each link reduced to its
+ * text. */
 static void put_plain(struct buf *out, const char *line)
 {
     while (*line) {

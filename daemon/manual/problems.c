@@ -1,7 +1,7 @@
 #include "core/health/problem.h"
 #include "manual/manual.h"
 
-/* "critical after 10 s" */
+/* Appends the severity of a problem, such as "critical after 10 s". */
 static void put_severity(const struct problem_row *row, struct buf *out)
 {
     const bool waits = row->severity == SEVERITY_CRITICAL || !(row->flags & PROBLEM_DEGRADES);

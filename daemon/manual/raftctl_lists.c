@@ -6,7 +6,7 @@
 #include "manual/manual.h"
 #include "raftctl/commands.h"
 
-/* ID, [PREFIX], HOST[:PORT]: as people write them. */
+/* Appends a command's arguments, such as ID, [PREFIX] or HOST[:PORT], as mdoc macros. */
 static void put_args(struct buf *out, const char *args)
 {
     while (*args) {
@@ -83,7 +83,7 @@ static int put_commands(const char *word, struct buf *out)
     return *word ? -1 : 0;
 }
 
-/* The names of the commands that need rights. */
+/* Appends the names of the commands that only privileged users may run. */
 static int put_restricted(const char *word, struct buf *out)
 {
     const char *before = ".Ic ";
@@ -98,7 +98,8 @@ static int put_restricted(const char *word, struct buf *out)
     return *word ? -1 : 0;
 }
 
-/* One line of another page's list. */
+/* Appends a list item with the name and summary of the command `word`, for another manual page.
+ * Returns -1 if there is no such command. */
 static int put_one(const char *word, struct buf *out)
 {
     const struct command *c = command_find(command_table, word);
@@ -121,7 +122,8 @@ static int put_globals(const char *word, struct buf *out)
     return *word ? -1 : 0;
 }
 
-/* The codes that users can see: those that raftd sends, and errors of the system. */
+/* Appends the list of the error codes that users can see: those that raftd sends, and errors of the
+ * system. */
 static int put_errors(const char *word, struct buf *out)
 {
 #define CODE(symbol, value, name, status, text) -(value),

@@ -34,7 +34,7 @@ static void put_word(struct roff *r, const char *word, size_t size)
         buf_put_str(r->out, "\\&");
     }
     for (size_t i = 0; i < size; i++) {
-        /* An option, not a hyphen: copied from the page it works. */
+        /* The dashes of an option are escaped, so that it works when copied from the page. */
         if (word[i] == '-' && ((i == 0 && size > 1) || (i == 1 && word[0] == '-'))) {
             buf_put_u8(r->out, '\\');
         }

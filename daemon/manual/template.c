@@ -17,7 +17,8 @@ static int complain(const struct template *t, const char *what, const char *name
     return -1;
 }
 
-/* The value of the name that `text` begins with, up to the next '@'. NULL: none. */
+/* Returns the value of the name in the first `size` bytes of `text`, or NULL if it is not
+ * defined. */
 static const char *value_of(const struct template *t, const char *text, size_t size)
 {
     for (int i = 0; i < t->names_count; i++) {
@@ -45,7 +46,8 @@ static void put_text(const struct template *t, const char *text, struct buf *out
     }
 }
 
-/* "@name word@" alone on a line. */
+/* Expands a line of the form "@name word@", of which `tag` is the part after the first '@'. Returns
+ * 0, or -1 after printing an error. */
 static int put_list(const struct template *t, char *tag, struct buf *out)
 {
     const struct template_list *l = t->lists;
