@@ -10,20 +10,22 @@
 #include "supervisor/rules/units/agenda.h"
 
 /* Writes the gates of the picked units durably, and removes those of former companions. In a dry
- * run, it only tests that it could. 1: a file has changed. -EEXIST: another lock has one of the
- * named units. */
+ * run, it only tests that it could. Returns 1 if a file has changed, 0 if none has, or an error:
+ * -EEXIST if another lock has one of the named units. */
 int drop_in_write_gates(const struct agenda *a, struct ctl_error *e);
 
-/* The gates of a lock on this host, for people. Returns the number of named units among them. */
+/* Appends the paths of the lock's gates on this host to `paths`, for a message. Returns the number
+ * of units that they belong to. Companions are included only with `with_companions`. */
 uint32_t drop_in_list_gates(const char *lock, bool with_companions, struct buf *paths);
 
-/* Removes each gate of the lock for which `goes` is true. Returns the number of the others, or the
- * error. systemd has yet to reload. */
+/* drop_in_remove_gates() removes each gate of the lock for which the callback returns true. It
+ * returns the number of gates that stay, or an error. The caller has to reload systemd. */
 typedef bool drop_in_goes_fn(const char *unit, bool is_companion, void *arg);
 int drop_in_remove_gates(const char *lock, drop_in_goes_fn *goes, void *arg, struct ctl_error *e);
 
-/* systemd knows the dependencies of a unit only while it is loaded. So this adds each unit to the
- * team whose file mentions a guarded one, or that has the gate of a companion. */
+/* Searches the unit files for possible companions, and adds them to the unit group: each unit whose
+ * file mentions a guarded unit, or that has a companion's gate. This is needed because systemd
+ * knows the dependencies of a unit only while it is loaded. */
 void drop_in_seek(struct team *t);
 
 #endif

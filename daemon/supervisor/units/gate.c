@@ -18,7 +18,7 @@ struct gate_path gate_path_of(const char *dir, const char *name)
     struct gate_path path;
 
     if (snprintf(path.text, sizeof path.text, "%s/%s", dir, name) >= (int)sizeof path.text) {
-        path.text[0] = 0; /* a cut path could name another file */
+        path.text[0] = 0; /* a truncated path could name another file */
     }
     return path;
 }
@@ -78,7 +78,7 @@ void gate_remove(const char *dir, const char *name)
 
 /* ---- Opening and closing ---- */
 
-/* A unit that was killed may not have removed its own file. */
+/* Removes all UNIT.up files, because a unit that was killed may not have removed its own. */
 static void forget_units(const char *dir)
 {
     glob_t found = {0};
@@ -148,7 +148,8 @@ bool gate_is_sealed(const char *dir)
 
 /* ---- Control groups ---- */
 
-/* The guardian reads it, and must not wait for a swap device. */
+/* Locks the file `groups` in memory, because the guardian reads it, and must not wait for a swap
+ * device. */
 static void keep_in_memory(const char *dir, size_t size)
 {
     static void *kept = MAP_FAILED;
@@ -163,7 +164,8 @@ static void keep_in_memory(const char *dir, size_t size)
     (void)close(fd);
 }
 
-/* An earlier group stays while it exists: after a change of Slice=, it may still have processes. */
+/* Writes the control groups in `lines` to the file `groups`. Returns 0, or -errno. An earlier group
+ * stays listed while it exists, because it may still have processes after a change of Slice=. */
 int gate_list_groups(const char *dir, struct buf *lines)
 {
     struct buf old = BUF_INIT;
@@ -187,7 +189,8 @@ int gate_list_groups(const char *dir, struct buf *lines)
     return code;
 }
 
-/* A restart replaces a group, so it is opened each time. */
+/* Kills all processes of a control group through cgroup.kill. The file is opened each time, because
+ * a restart replaces the group. */
 void gate_kill_group(const char *group)
 {
     const int fd = open(gate_path_of(group, "cgroup.kill").text, O_WRONLY | O_CLOEXEC);

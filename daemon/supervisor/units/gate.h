@@ -22,25 +22,28 @@ struct gate_path gate_path_of(const char *dir, const char *name);
 
 int gate_make_directories(const char *dir); /* with its parents, and durably */
 
-/* Files. One is replaced as a whole, and durably. */
+/* These write, read and remove a file in `dir`. gate_put() replaces the file atomically and
+ * durably. */
 int gate_put(const char *dir, const char *name, const struct buf *content);
 int gate_get(const char *dir, const char *name, struct buf *out);
 void gate_remove(const char *dir, const char *name);
 
-/* `held` and `claimed` have the variables of the services. They are prepared before the guardian
- * exists, and gate_close() removes the prepared files, too. So a process that was frozen cannot
- * open a gate after its deadline. Both are links that work only while the caller of gate_prepare()
- * lives, because /run outlasts a soft reboot that kills all processes. */
+/* Prepares the files `held` and `claimed`, which have the environment of the services, so that
+ * gate_open() only has to rename them. This happens before the guardian exists, and gate_close()
+ * removes the prepared files, too. So a process that was frozen cannot open a gate after its
+ * deadline. Both are links that work only while the caller lives, because /run survives a soft
+ * reboot that kills all processes. */
 int gate_prepare(const char *dir, const struct buf *environment);
 int gate_open(const char *dir);
-void gate_close(const char *dir); /* but not for handlers */
-void gate_seal(const char *dir);  /* for all units */
+void gate_close(const char *dir); /* closes the gates, except those of handlers */
+void gate_seal(const char *dir);  /* closes the gates of all units */
 bool gate_is_sealed(const char *dir);
 
-/* Adds the lines to `groups`, and keeps that file in memory for as long as this process lives. */
+/* Adds the control groups in `lines` to the file `groups`, and keeps that file in memory for as
+ * long as this process lives. */
 int gate_list_groups(const char *dir, struct buf *lines);
-/* Seals, and kills all processes in `groups`. False: that file does not exist. It allocates
- * nothing. */
+/* Closes all gates, and kills all processes of the control groups that the file `groups` lists.
+ * Returns false if that file does not exist. Allocates nothing. */
 bool gate_kill(const char *dir);
 void gate_kill_group(const char *group);
 

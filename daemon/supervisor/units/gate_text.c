@@ -13,7 +13,8 @@
 
 /* ---- Paths ---- */
 
-/* systemd reads a backslash in a command, but not in a condition. So the name has none. */
+/* Returns the path of the file that exists while the unit is up. Backslashes become underscores,
+ * because systemd interprets them in a command, but not in a condition. */
 static struct gate_path up_file_of(const struct team *t, const struct unit *u)
 {
     struct gate_path path;
@@ -55,7 +56,8 @@ static void put_comment(const char *lock, bool is_named, struct buf *out)
                lock);
 }
 
-/* systemd itself tests a condition, and would hang with the server of such a mount. */
+/* Returns true for a network or FUSE mount. systemd itself tests a condition, and would hang if the
+ * server of such a mount does. */
 static bool may_hang(const struct unit *mount)
 {
     static const char *const types[] = {"nfs", "cifs", "smb", "ceph", "gluster", "fuse", "9p"};
@@ -82,7 +84,8 @@ static void put_conditions(const struct team *t, const struct slot *s, struct bu
     }
 }
 
-/* U17. PartOf= also follows a restart, and StopPropagatedFrom= also follows umount(8). */
+/* Appends the directives that stop the unit together with the storage below it (U17). PartOf= also
+ * follows a restart, and StopPropagatedFrom= also follows umount(8). */
 static void put_stops(const struct team *t, const struct slot *s, struct buf *out)
 {
     NAMED_EACH (t, s->needs, other) {
@@ -92,7 +95,8 @@ static void put_stops(const struct team *t, const struct slot *s, struct buf *ou
     }
 }
 
-/* systemd 257 does not test a condition before an automatic restart, but runs ExecCondition=. */
+/* Appends ExecCondition= lines that repeat the gate's conditions, because systemd 257 does not test
+ * a condition before an automatic restart, but runs ExecCondition=. */
 static void put_commands(const struct team *t, const struct slot *s, const char *file,
                          struct buf *out)
 {
@@ -111,7 +115,8 @@ static void put_commands(const struct team *t, const struct slot *s, const char 
     }
 }
 
-/* The unit itself says that it is up, so the next one can be started by hand at once. */
+/* Appends the commands with which a unit creates and removes its UNIT.up file. The unit does this
+ * itself, so that the next unit can be started by hand at once. */
 static void put_up_file(const struct team *t, const struct slot *s, struct buf *out)
 {
     const struct gate_path path = up_file_of(t, &s->unit);

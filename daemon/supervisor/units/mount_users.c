@@ -18,13 +18,15 @@ struct mount {
     struct statx root;
 };
 
-/* The server of a network file system may be gone. */
+/* Calls statx() from the cache only, because the server of a network file system may be gone.
+ * Returns true on success. */
 static bool look_at(int dir, const char *path, struct statx *out)
 {
     return statx(dir, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, out) == 0;
 }
 
-/* The device alone would also match the origin of a bind mount, and the path alone a file in a
+/* Returns true if a link in /proc points into the mount. Both path and device have to match: the
+ * device alone would also match the origin of a bind mount, and the path alone a file in a
  * container. */
 static bool leads_into(int dir, const char *link, const struct mount *m)
 {
@@ -63,7 +65,8 @@ static bool uses(int process, const struct mount *m)
            any_leads_into(process, "fd", m) || any_leads_into(process, "map_files", m);
 }
 
-/* Clients without rights do not see what follows a quote. */
+/* Appends a process's id and name. The name is in quotes, because unprivileged clients do not see
+ * what follows a quote. */
 static void put_name(int process, const char *pid, struct buf *out)
 {
     const int fd = openat(process, "comm", O_RDONLY | O_CLOEXEC);
@@ -76,7 +79,8 @@ static void put_name(int process, const char *pid, struct buf *out)
     buf_printf(out, "%sprocess %s \"%s\"", out->size ? ", " : "", pid, name);
 }
 
-/* A directory of /proc stays bound to its process, so no stranger gets the signal. */
+/* Signals and names the processes that use a mount. The signal goes through the process's directory
+ * in /proc, so it cannot reach another process that has reused the id. */
 void mount_users(const char *where, int number, struct buf *names)
 {
     struct mount m = {.where = where};

@@ -4,7 +4,8 @@
 
 #include "base/buf.h"
 
-/* Names the first few for people, and sends each the signal, unless that is 0. */
+/* Finds the processes that use the mount at `where`, and sends each the signal `number`, unless
+ * that is 0. Appends the names of the first few to `names`. */
 void mount_users(const char *where, int number, struct buf *names);
 
 #endif

@@ -16,7 +16,7 @@
 
 #define DPKG "var/lib/dpkg/"
 
-/* Asks whether a process has a write lock of fcntl(2) on the file. */
+/* Returns true if a process holds an fcntl(2) write lock on the file. */
 static bool is_locked(const struct packages *p, const char *name)
 {
     const int fd = open(gate_path_of(p->root, name).text, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -30,7 +30,7 @@ static bool is_locked(const struct packages *p, const char *name)
     return is;
 }
 
-/* All zeros: the file does not exist. */
+/* Returns the file's modification time, or all zeros if the file does not exist. */
 static struct timespec changed_at(const struct packages *p, const char *name)
 {
     struct stat file;
@@ -81,7 +81,8 @@ static void read_field(const char *line, const char *name, char *value, size_t s
     }
 }
 
-/* A later paragraph replaces an earlier one of the same package. It destroys the text. */
+/* Parses dpkg's status records in `text`, which it modifies, and collects the unfinished packages.
+ * A later paragraph replaces an earlier one of the same package. */
 static void read_paragraphs(struct buf *text, struct unfinished *all)
 {
     struct package p = {0};
@@ -98,8 +99,9 @@ static void read_paragraphs(struct buf *text, struct unfinished *all)
     }
 }
 
-/* dpkg writes each change to a file in updates/, and from time to time moves them into `status`. In
- * this order of reading, no change is missed. */
+/* Collects the packages that dpkg has not finished installing. dpkg writes each change to a file in
+ * updates/, and from time to time moves them into `status`. Reading updates/ first ensures that no
+ * change is missed. */
 static void find_unfinished(const struct packages *p, struct unfinished *all)
 {
     struct buf journal = BUF_INIT, status = BUF_INIT;
@@ -119,14 +121,15 @@ static void find_unfinished(const struct packages *p, struct unfinished *all)
     buf_done(&journal);
 }
 
-/* ---- Whether a package is one of the units' ---- */
+/* ---- Whether a package belongs to the units ---- */
 
 static bool is_in_name(char c)
 {
     return isalnum((unsigned char)c) || c == '-' || c == '_' || c == '/';
 }
 
-/* As in: deb-systemd-invoke stop 'named.service', or invoke-rc.d named stop. */
+/* Returns true if a package's maintainer script starts or stops the unit, as in: deb-systemd-invoke
+ * stop 'named.service', or invoke-rc.d named stop. */
 static bool script_handles(const char *script, const char *unit)
 {
     char stem[UNIT_NAME_SIZE];
@@ -148,7 +151,8 @@ static bool script_handles(const char *script, const char *unit)
     return false;
 }
 
-/* postgresql-15 stops postgresql@15-main through the script of another package. */
+/* Returns true if the names of the package and the unit begin with the same word. This finds
+ * postgresql-15, which stops postgresql@15-main through the script of another package. */
 static bool begins_alike(const char *package, const char *unit)
 {
     const size_t size = strcspn(package, "-.");
@@ -170,7 +174,8 @@ static void read_scripts(const struct packages *p, const struct package *package
     }
 }
 
-/* A companion such as systemd-fsck@ does not make systemd a package of the units. */
+/* Returns true if the package provides or controls a guarded service. Of the companions, only
+ * daemons count, so that systemd-fsck@ does not make systemd a package of the units. */
 static bool is_of_units(const struct packages *p, const struct package *package,
                         const struct team *t)
 {
@@ -189,9 +194,11 @@ static bool is_of_units(const struct packages *p, const struct package *package,
     return is;
 }
 
-/* ---- The managers ---- */
+/* ---- The package managers ---- */
 
-/* After a failed script, the package is half-configured, and has all of its files. */
+/* Returns what an unfinished package means for the units. `runs` says that dpkg is running. A
+ * package that a failed script has left half-configured is harmless, because it has all of its
+ * files. */
 static enum installation_kind kind_of(const struct package *package, bool is_of_units, bool runs)
 {
     if (runs) {
@@ -223,8 +230,9 @@ static struct installation_sight read_dpkg(const struct packages *p, const struc
     return sight;
 }
 
-/* apt has the first lock between its runs of dpkg, but also at a prompt. Two changes in quick
- * succession may have the same time, so a recent one is read again. */
+/* Updates the cached state of dpkg if its files or locks have changed. apt holds lock-frontend
+ * between its runs of dpkg, but also at a prompt. Two changes in quick succession may have the same
+ * timestamp, so a recent one is read again. */
 static void look_at_dpkg(struct packages *p, const struct team *t)
 {
     const bool runs = is_locked(p, DPKG "lock-frontend") || is_locked(p, DPKG "lock");
@@ -237,8 +245,9 @@ static void look_at_dpkg(struct packages *p, const struct team *t)
     }
 }
 
-/* dnf and zypper have rpm's lock only during a transaction. pacman's lock is the existence of a
- * file, which outlasts a crash. */
+/* Returns what dpkg, rpm or pacman is installing now. dnf and zypper hold rpm's lock only during a
+ * transaction. pacman's lock is the existence of a file, which survives a crash, so only a recent
+ * one counts. */
 struct installation_sight packages_look(struct packages *p, const struct team *t)
 {
     struct installation_sight other = {.kind = INSTALLATION_OF_UNKNOWN};

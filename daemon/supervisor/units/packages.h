@@ -7,8 +7,8 @@
 #include "supervisor/rules/units/team.h"
 
 struct packages {     /* begins as zeros, except for `root` */
-    const char *root; /* of the file system; "": the real one */
-    uint64_t stamp;   /* of all that `of_dpkg` depends on; 0: none */
+    const char *root; /* the root of the file system; "" for the real one */
+    uint64_t stamp;   /* a hash of all that `of_dpkg` depends on; 0 if nothing is cached */
     struct installation_sight of_dpkg;
 };
 

@@ -12,7 +12,8 @@
 
 #define TRIGGER "proc/sysrq-trigger"
 
-static const ino_t host_namespace = 0xEFFFFFFC; /* of process ids; fixed since Linux 3.8 */
+/* the host's pid namespace; fixed since Linux 3.8 */
+static const ino_t host_namespace = 0xEFFFFFFC;
 
 int reset_check_host(const char *root, struct ctl_error *e)
 {
@@ -25,7 +26,8 @@ int reset_check_host(const char *root, struct ctl_error *e)
                         "outer host. Delete it");
     }
     const int code = access(gate_path_of(root, TRIGGER).text, W_OK) ? -errno : 0;
-    if (code && (code != -EACCES || geteuid() == 0)) { /* another user can only try the file */
+    /* a user other than root can only do a dry run */
+    if (code && (code != -EACCES || geteuid() == 0)) {
         return ctl_fail(e, -RD_EINVALID,
                         "--reset-after cannot write /" TRIGGER ": %s. It needs a kernel with "
                         "CONFIG_MAGIC_SYSRQ, and a unit without ProtectKernelTunables=",
@@ -63,7 +65,8 @@ static void write_to(const char *path, const char *text)
     (void)close(fd);
 }
 
-/* H2. A sync or a request to systemd could wait for the disk that hangs. */
+/* Records a SIGKILL of the units, and reboots the host through sysrq if that is due. It neither
+ * syncs nor asks systemd, because both could wait for the disk that hangs (H2). */
 void reset_after_kill(const struct reset *r, mono_ms now)
 {
     if (healing_take_kill(r->healing, now)) {

@@ -12,7 +12,8 @@ static const char *const commands[CHORE_TYPES][WORDS_MAX + 1] = {
     [CHORE_LAUNCH] = {"start", "--no-block"},
     [CHORE_STOP] = {"stop", "--job-mode=ignore-dependencies"}};
 
-/* `words` borrows from `properties`. */
+/* Fills `words` with the command line of systemctl for an action. One of the words points into
+ * `properties`. */
 static void list_words(enum chore_type chore, const struct team *t, struct buf *properties,
                        const char **words)
 {

@@ -8,12 +8,13 @@
 struct systemctl {
     struct runner runner; /* says when systemctl_has_ended() has work */
     bool has_result, has_failed;
-    struct buf output; /* with its errors */
+    struct buf output; /* standard output and standard error */
 };
 
-/* The command of a chore, for the units that the team has marked. It replaces one that runs. */
+/* Starts the systemctl command for an action, on the units that are flagged for it in the unit
+ * group. A command that still runs is cancelled. */
 void systemctl_start(struct systemctl *c, enum chore_type chore, const struct team *t);
-bool systemctl_has_ended(struct systemctl *c); /* never waits. True only once */
+bool systemctl_has_ended(struct systemctl *c); /* never blocks; true only once */
 void systemctl_give_up(struct systemctl *c);
 
 #endif

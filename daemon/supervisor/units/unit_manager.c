@@ -22,20 +22,20 @@
 #include "supervisor/units/systemctl.h"
 
 enum { DOZE_MS_MAX = 1000 };
-enum { SOURCES = 1 + 2 * RUNNER_FDS }; /* the socket, the look and the action */
+enum { SOURCES = 1 + 2 * RUNNER_FDS }; /* the socket, and two runs of systemctl */
 
 struct unit_manager {
     struct unit_manager_task task;
     const char *dir;
-    int socket; /* -1: this is a dry run */
+    int socket; /* -1 in a dry run */
     bool has_ended;
     struct agenda_chores chores;
-    struct unit_manager_report report; /* the last one */
-    char why[UNIT_WHY_SIZE];           /* of that report, before explain_failure() */
-    uint64_t opened_at_ms; /* on the wall clock; 0: this process has not opened the gate */
+    struct unit_manager_report report; /* the most recent report */
+    char why[UNIT_WHY_SIZE];           /* the reason in that report, before explain_failure() */
+    uint64_t opened_at_ms; /* when this process opened the gate, on the wall clock; or 0 */
     struct systemctl look, action;
     struct agenda_event acted; /* `has_changed` and `is_foreign` */
-    const char *why_sealed;    /* "": not by this process */
+    const char *why_sealed;    /* why this process has closed all gates; "" if it has not */
     struct timespec loaded_at;
     struct packages packages;
     char root[UNIT_PATH_SIZE];
@@ -46,7 +46,7 @@ struct unit_manager {
 
 /* ---- Control groups ---- */
 
-/* "": none. */
+/* Returns the path of one of the unit's control groups, or "" if there is none. */
 static struct gate_path group_of(const struct unit *u, uint32_t number)
 {
     const char *group = unit_group(u, number);
@@ -54,7 +54,8 @@ static struct gate_path group_of(const struct unit *u, uint32_t number)
     return group[0] ? gate_path_of(GATE_CGROUPS, group + 1) : (struct gate_path){""};
 }
 
-/* In doubt, it has processes. The next doze() ends when that changes. */
+/* Returns true if the control group has processes, or if that cannot be read. Also watches the
+ * group, so that the next doze() ends when this changes. */
 static bool watch_group(struct unit_manager *s, const char *group)
 {
     const int fd = open(gate_path_of(group, "cgroup.events").text, O_RDONLY | O_CLOEXEC);
@@ -88,7 +89,7 @@ static void watch_groups(struct unit_manager *s)
     }
 }
 
-/* ---- Chores ---- */
+/* ---- Actions ---- */
 
 static void finish(struct unit_manager *s, int code, const char *what)
 {
@@ -113,7 +114,7 @@ static void seek(struct unit_manager *s, enum chore_type chore)
 
 static void write_gates(struct unit_manager *s, enum chore_type chore)
 {
-    static struct ctl_error e; /* large */
+    static struct ctl_error e; /* too large for the stack */
     const int code = drop_in_write_gates(&s->agenda, &e);
 
     (void)chore;
@@ -124,7 +125,8 @@ static void write_gates(struct unit_manager *s, enum chore_type chore)
     buf_put_str(&s->action.output, code < 0 ? e.message : "");
 }
 
-/* Without the list, the guardian could not keep the deadline. */
+/* Writes the units' control groups to the guardian's list. If that fails, it closes all gates,
+ * because the guardian could not enforce the deadline. */
 static void list_groups(struct unit_manager *s, enum chore_type chore)
 {
     struct buf lines = BUF_INIT;
@@ -228,7 +230,8 @@ static void list_units(const struct team *t, struct unit_manager_units *out)
     out->companions += out->text[out->companions] == ' ';
 }
 
-/* If a unit has ended without an exit status or a signal, only the journal has the reason. */
+/* Replaces the reason in a failure report by the journal's messages if the unit has ended without
+ * an exit status or a signal, because only the journal then has the reason. */
 static void explain_failure(const struct unit_manager *s, struct agenda_report *r)
 {
     if (r->news != AGENDA_FAILED || r->cause.code != CAUSE_UNIT_FAILED || r->cause.value) {
@@ -241,7 +244,8 @@ static void explain_failure(const struct unit_manager *s, struct agenda_report *
     }
 }
 
-/* Repeated reports must not fill the socket of a raftctl that is frozen. */
+/* Sends the state machine's report to raftctl. An unchanged report is skipped while earlier ones
+ * are unread, so that they do not fill the socket of a frozen raftctl. */
 static void report(struct unit_manager *s, enum chore_type chore)
 {
     const struct agenda_report *next = &s->chores.report, *last = &s->report.agenda;
@@ -332,7 +336,8 @@ static bool next_order(struct unit_manager *s, struct agenda_event *out)
     return n > 0 && (s->task.last.number != number || s->task.last.is_paused != was_paused);
 }
 
-/* systemd makes that directory anew whenever it reads its units. */
+/* Returns true if systemd has reloaded its units since the last call. systemd recreates
+ * /run/systemd/generator at each reload. */
 static bool has_reloaded(struct unit_manager *s)
 {
     const struct timespec last = s->loaded_at;
@@ -354,7 +359,8 @@ static struct agenda_event end_of(struct unit_manager *s, struct systemctl *ende
     return event;
 }
 
-/* An order would discard the result of an action that has ended. */
+/* Returns the next event for the state machine, or the timer event if none is pending. The result
+ * of an action comes first, because a command from raftctl would discard it. */
 static struct agenda_event next_event(struct unit_manager *s)
 {
     struct agenda_event event;
@@ -406,7 +412,7 @@ static void take_turn(struct unit_manager *s)
 
 /* ---- The process ---- */
 
-/* In a container, systemd is not at the root. */
+/* Finds the control group under which systemd runs. In a container, that is not the root. */
 static void find_root(struct unit_manager *s)
 {
     struct buf init = BUF_INIT;

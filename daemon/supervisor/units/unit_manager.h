@@ -1,8 +1,7 @@
-/* unit_manager.h - the subprocess `exec-units`, which does all work with systemd for --unit.
+/* unit_manager.h - the subprocess `exec-units`, which does all work with systemd for --unit. It
+ * gets commands from raftctl, runs systemctl, and sends reports back.
  *
- *      raftctl ──(orders, reports)── exec-units ── systemctl
- *
- * It only asks and acts. supervisor/rules/units/agenda.h decides. Threads: one. */
+ * It only queries and acts. supervisor/rules/units/agenda.h decides. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_UNITS_UNIT_MANAGER_H
 #define RAFTD_SUPERVISOR_UNITS_UNIT_MANAGER_H
 
@@ -14,26 +13,27 @@
 
 struct unit_manager_order {
     enum agenda_order order;
-    uint64_t number; /* of the reports that follow it. The same again: only the next two are new */
+    /* echoed in the reports. If it is unchanged, only the next two fields are new */
+    uint64_t number;
     struct agenda_settings settings;
     bool is_paused;
 };
 
-struct unit_manager_task { /* all borrowed. The texts are not in the command line */
+struct unit_manager_task { /* all borrowed. The strings must not point into the command line */
     const struct spawn *how;
     const struct option_values *names;
     const char *lock;
-    struct gate_path dir; /* gate.h */
+    struct gate_path dir; /* the runtime directory (gate.h) */
     struct reset reset;
     struct agenda_settings settings;
     struct unit_manager_order last;
-    void (*warn)(void *arg, const char *text); /* NULL: warnings go to stderr */
+    void (*warn)(void *arg, const char *text); /* if NULL, warnings go to stderr */
     void *arg;
 };
 
-struct unit_manager_units { /* the guarded ones, with blanks between them */
+struct unit_manager_units { /* the names of the guarded units, separated by blanks */
     char text[1000];
-    size_t companions; /* begin here */
+    size_t companions; /* the offset in `text` at which the companions begin */
 };
 
 struct unit_manager_report {
@@ -42,13 +42,14 @@ struct unit_manager_report {
     struct unit_manager_units units;
 };
 
-/* gate_kill(), and the reset if that is due. It allocates nothing. */
+/* Kills the units with gate_kill(), and resets the host if that is due. Returns false if no unit
+ * can be running. Allocates nothing. */
 bool unit_manager_kill(const struct unit_manager_task *task);
 
 void unit_manager_run(void *task); /* for subprocess_start() */
 
-/* For --dry-run: the first verdict, in this process. Returns the number of the named unit that is
- * refused, from 1; 0: none is. */
+/* Runs the unit manager in this process up to its first result, for --dry-run. Returns the 1-based
+ * index of a named unit that is refused, or 0 if none is. */
 uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
                           struct unit_manager_report *out);
 

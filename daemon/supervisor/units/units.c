@@ -13,8 +13,8 @@
 
 enum {
     AGAIN_MS = 1000,     /* between two starts of a unit manager */
-    STUCK_MS = 2000,     /* after the grace */
-    COUNTDOWN_MS = 5000, /* at least, between two reports of the time until the reset */
+    STUCK_MS = 2000,     /* after the grace period, until a stop counts as stuck */
+    COUNTDOWN_MS = 5000, /* minimum time between two reports of the time until the reset */
 };
 
 static const char has_died[] = "the process exec-units, which runs the units, has died";
@@ -30,8 +30,9 @@ static enum agenda_order last_order(const struct units *u)
     return u->task.last.order;
 }
 
-/* 1: a report about the last order; 0: none; negative: the unit manager has died, or cannot be
- * started. The next one does not start the units again. */
+/* Receives the unit manager's next report on the last command, and starts the manager if needed.
+ * Returns 1 for a report, 0 if there is none, or a negative value if the manager has died or cannot
+ * be started. A replacement manager kills the units instead of starting them again. */
 static int next_report(struct units *u, struct resource_context *c, struct agenda_report *out)
 {
     struct unit_manager_report report;
@@ -133,7 +134,8 @@ static int start_guardian(struct units *u, const struct resource_context *c)
 
 /* ---- The resource ---- */
 
-/* The message becomes the output of the cause, because it may quote systemctl. */
+/* Reports a failure of the units, with `what` and `why` as the message. The message also becomes
+ * the output of the cause, because it may quote systemctl. */
 static void fail(struct resource *r, const char *what, const char *why)
 {
     (void)ctl_fail(&r->error, -RD_ENOT_READY, "%s%s", what, why);
@@ -212,7 +214,8 @@ static void take_news_of_stop(struct units *u, const struct agenda_report *repor
     }
 }
 
-/* If the guardian is dead or frozen, raftctl does its work. */
+/* Kills the units from raftctl if their guardian has died or the deadline has passed, since the
+ * guardian may be frozen. */
 static void mind_guardian(struct units *u, const struct resource_context *c)
 {
     struct guard_report none;
@@ -228,7 +231,8 @@ static void mind_guardian(struct units *u, const struct resource_context *c)
     }
 }
 
-/* H7. The time is true until the next report, because it is an upper bound. */
+/* Reports that the units do not stop, with the time until the host resets if that is configured.
+ * The time is an upper bound, so it stays true until the next report (H7). */
 static void tell_stuck(struct units *u, const struct resource_context *c)
 {
     const mono_ms now = mono_now_ms();
@@ -307,7 +311,8 @@ static struct agenda_settings settings_of(const struct invocation *inv, uint64_t
                       .is_unsupervised = options_allow_unsupervised(inv)}};
 }
 
-/* A stop that has begun keeps its grace. */
+/* Sends the reloaded settings to the unit manager. A stop that has already begun keeps its grace
+ * period. */
 static void reload(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
@@ -385,7 +390,8 @@ static int check_host(const struct invocation *inv, const char *dir, struct ctl_
     return 0;
 }
 
-/* --clean-up goes on with the time that raftctl had. */
+/* Opens the timer of --reset-after. Returns 0, or an error. With --clean-up, the timer keeps the
+ * time that the killed raftctl had set. */
 static int open_reset(struct units *u, const struct invocation *inv, struct ctl_error *e)
 {
     const int code = reset_open(&u->task.reset, "", u->task.dir.text, inv->args[0]);

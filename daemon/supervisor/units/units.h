@@ -1,7 +1,6 @@
-/* units.h - the resource of --unit: systemd's units, which are no descendants of raftctl. Its
- * enforcer is a guardian of its own, and it is down only after the unit manager's proof
- * (unit_manager.h).
- * Threads: one. */
+/* units.h - the resource of --unit: systemd's units, which are not descendants of raftctl. A
+ * guardian of its own enforces the deadline. The resource is down only when the unit manager has
+ * proven that all units are (unit_manager.h). Threads: one. */
 #ifndef RAFTD_SUPERVISOR_UNITS_UNITS_H
 #define RAFTD_SUPERVISOR_UNITS_UNITS_H
 
@@ -11,19 +10,21 @@
 
 struct units {
     struct resource resource;
-    struct unit_manager_task task; /* with the last order */
+    struct unit_manager_task task; /* includes the last command */
     struct subprocess manager;
     struct guard guard;
     struct unit_manager_units names;
-    struct agenda_report last; /* that says whether it is fit, works, or does not stop */
-    mono_ms manager_at;        /* a new unit manager may start then */
-    mono_ms stuck_at;          /* raftctl says then that it is stuck; UINT64_MAX: it need not */
-    mono_ms kill_at;           /* the grace of the present stop ends */
+    /* the last report on whether the units are fit, work, or do not stop */
+    struct agenda_report last;
+    mono_ms manager_at; /* the earliest start of a new unit manager */
+    mono_ms stuck_at;   /* when to report that the stop is stuck; UINT64_MAX for never */
+    mono_ms kill_at;    /* the end of the current stop's grace period */
     char stuck[64 + UNIT_WHY_SIZE];
 };
 
-/* `dir`: the runtime directory (gate.h); NULL: there is none. With --dry-run, it only asks systemd
- * about the units, and sets `names`. 0, or the error. */
+/* Initializes the resource of --unit, and checks the names and the host. `dir` is the runtime
+ * directory (gate.h), or NULL. With --dry-run, it only asks systemd about the units, and sets
+ * `names`. Returns 0, or an error. */
 int units_open(struct units *u, struct invocation *inv, const char *dir, uint64_t grace_ms,
                struct ctl_error *e);
 
