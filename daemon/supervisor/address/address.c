@@ -15,16 +15,16 @@
 #include "supervisor/lockfile/lock_file.h"
 
 enum {
-    LOOK_MS = 250,     /* between two looks at the interface, unless a put does it */
-    LEFT_MS = 25,      /* between two looks at a copy that a killed holder has left */
-    NO_LINK_MS = 1000, /* a holder outlasts this time without a link */
+    LOOK_MS = 250,     /* between two checks of the interface, unless a put does one */
+    LEFT_MS = 25,      /* between two checks for an address that a killed holder has left */
+    NO_LINK_MS = 1000, /* a holder tolerates a missing link for this long */
     ALL_PUT_MS = 600,  /* more than the time between two puts */
 };
 
 /* ---- The interface ---- */
 
-/* NULL: it works. Until the address is put, the interface may be replaced by one of the same
- * name. */
+/* Refreshes the state of the address's interface, and returns why it does not work, or NULL if it
+ * does. Until the address is added, the interface may be replaced by one of the same name. */
 static const char *why_down(struct address *a)
 {
     struct link link = {0};
@@ -42,7 +42,8 @@ static const char *why_down(struct address *a)
     return a->why_down;
 }
 
-/* After the first success, the interface keeps its name, and the address its prefix length. */
+/* Finds the interface and the prefix length for the address. Returns 0, or an error. After the
+ * first success, the interface's name and the prefix length no longer change. */
 static int find(struct address *a, struct ctl_error *e)
 {
     struct cidr whole = a->cidr;
@@ -57,7 +58,8 @@ static int find(struct address *a, struct ctl_error *e)
     return code;
 }
 
-/* Otherwise its filter has the same places as that of the previous address. */
+/* Returns true if the address has a packet filter whose attachment points need a check of their
+ * own. They need none if the previous address has the same interface and subnet. */
 static bool has_own_places(const struct address *a)
 {
     const struct address *p = a->previous;
@@ -106,7 +108,9 @@ static void tell_neighbours(struct address *a, uint64_t by)
     }
 }
 
-/* The first address of its subnet needs more than the others. In doubt, it is the first. */
+/* Prepares the interface after the address was newly added. Returns 0, or -errno. The first address
+ * of a subnet needs a route (IPv6) or promote_secondaries (IPv4). If the host's addresses cannot be
+ * listed, the address counts as the first. */
 static int settle_in(struct address *a)
 {
     struct survey s = {0};
@@ -120,7 +124,8 @@ static int settle_in(struct address *a)
                : source_settle(&a->source, &a->cidr, a->link.index);
 }
 
-/* The first request fails if the address is there, which shows whether it has to be announced. */
+/* Adds the address or restarts its lifetime, and announces it if that is due. Returns 0, or -errno.
+ * The first request fails if the address is already there, which shows whether it is new. */
 static int put(struct address *a, uint64_t ends_at)
 {
     const struct cidr *c = source_choose(&a->source, &a->cidr, a->link.index);
@@ -153,7 +158,9 @@ static int put(struct address *a, uint64_t ends_at)
     return code;
 }
 
-/* Each time, because an interface may be new, or another program may have removed the filter. */
+/* Attaches the packet filter if there is one, and then adds or refreshes the address. Returns 0, or
+ * an error. The filter is attached each time, because an interface may be new, or another program
+ * may have removed the filter. */
 static int put_filtered(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
     *a->put_on = a->link.index;
@@ -203,7 +210,8 @@ static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
     return put_filtered(a, ends_at, e);
 }
 
-/* Another host may succeed, and this one at its next start. */
+/* Tries to add the address for the first time, and reports the result. A failure gets the status
+ * SUPERVISOR_LOST, because another host may succeed, and so may this one at its next start. */
 static void try_to_start(struct address *a, const struct resource_context *c)
 {
     struct resource *r = &a->resource;
@@ -229,7 +237,8 @@ static void try_to_start(struct address *a, const struct resource_context *c)
     (void)resource_report(r, EVENT_UP);
 }
 
-/* Only with a filter can the address outlast the lease of the previous holder on this host. */
+/* Starts the address resource. With a packet filter, an address of the previous holder on this host
+ * may have survived its lease, so the start may wait for it to expire. */
 static void start(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
@@ -255,7 +264,8 @@ static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl
     return now < a->down_since + NO_LINK_MS ? 0 : code;
 }
 
-/* The address stays while the program stops, unless the next holder may be starting. */
+/* Refreshes or removes a holder's address, as its lifetime and the lease require. The address stays
+ * while the program stops, unless the next holder may be starting. */
 static void keep(struct address *a, const struct tenure *t, uint64_t now)
 {
     struct resource *r = &a->resource;
@@ -271,7 +281,8 @@ static void keep(struct address *a, const struct tenure *t, uint64_t now)
                           a->filter.times ? lifetime_removal(&a->lifetime, ends_at) : UINT64_MAX);
 }
 
-/* If the removal fails, the kernel's has to be awaited. */
+/* Removes the address, and reports when it is gone. If the removal fails, it is repeated until the
+ * kernel has certainly expired the address. */
 static void make_sure_it_is_gone(struct address *a, uint64_t now)
 {
     const int code = take_off(a);
@@ -289,7 +300,8 @@ static void make_sure_it_is_gone(struct address *a, uint64_t now)
     (void)resource_report(&a->resource, EVENT_DOWN);
 }
 
-/* The other addresses may be missing, too. Each has had a put before --notify runs. */
+/* Warns that the address had vanished and was added again, and schedules --notify. Other addresses
+ * may be missing, too, so --notify waits until each has been refreshed. */
 static void tell_repair(struct address *a, struct resource_context *c)
 {
     ctl_warn("lock",
@@ -363,7 +375,9 @@ static int open_sockets(struct addresses *all, struct address *a, struct ctl_err
     return code || !has_own_places(a) ? code : filter_try(&a->filter, a->link.index, e);
 }
 
-/* The unit may have rights that this process lacks. */
+/* Checks for --dry-run that the packet filter can be loaded and attached. Returns 0, or an error. A
+ * missing privilege is only a warning, because the unit may have privileges that this process
+ * lacks. */
 static int check_filter(struct address *a, struct ctl_error *e)
 {
     const int code = a->previous ? 0 : filter_load(&a->filter, e);
@@ -376,7 +390,8 @@ static int check_filter(struct address *a, struct ctl_error *e)
     return filter_check(&a->filter, a->link.index, e);
 }
 
-/* A trouble of the network may pass, so only --dry-run refuses it. */
+/* Parses one --address, finds its interface, and opens its sockets. Returns 0, or an error. A
+ * network problem may be transient, so only --dry-run fails for it. */
 static int open_one(struct addresses *all, struct address *a, const struct invocation *inv,
                     bool is_short, struct ctl_error *e)
 {
@@ -389,7 +404,8 @@ static int open_one(struct addresses *all, struct address *a, const struct invoc
         }
     }
     code = code ? code : find(a, e);
-    if (is_short || inv->set[OPT_CLEAN_UP]) { /* its record has the TTL as raftd has raised it */
+    /* the clean-up record has the TTL as raftd has raised it */
+    if (is_short || inv->set[OPT_CLEAN_UP]) {
         filter_init(&a->filter, &a->cidr);
     }
     if (inv->set[OPT_CLEAN_UP]) {

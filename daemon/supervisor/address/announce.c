@@ -27,7 +27,8 @@ int announce_open(const struct cidr *c)
     return fd;
 }
 
-/* A switch that answers from its table does not pass a request on, so a reply follows. */
+/* Broadcasts a gratuitous ARP request and then a reply, because a switch that answers from its
+ * table does not forward a request. Returns 0, or -errno. */
 static int send_arp(int fd, const struct cidr *c, const struct link *link, uint64_t by)
 {
     struct ether_arp arp = probe_arp(c, link);
@@ -47,8 +48,9 @@ static int send_arp(int fd, const struct cidr *c, const struct link *link, uint6
     return code ? code : timely_send(fd, &message, by);
 }
 
-/* Its source is the address itself, because the link-local one is unusable for a second after the
- * interface comes up. The kernel fills in the checksum. */
+/* Sends an unsolicited IPv6 neighbor advertisement. Its source is the address itself, because the
+ * link-local one is unusable for a second after the interface comes up. The kernel fills in the
+ * checksum. */
 static int send_advertisement(int fd, const struct cidr *c, const struct link *link, bool is_router,
                               uint64_t by)
 {

@@ -11,7 +11,8 @@
 
 #include "base/fd.h"
 
-/* A container has its own network. Only root may look at that of each process. */
+/* Returns true if the process with the file /proc/PID/comm is in another network namespace, as in a
+ * container. Only root can see that for every process. */
 static bool has_other_network(const char *comm)
 {
     char path[64];
@@ -40,7 +41,7 @@ static bool keepalived_runs(void)
     return runs;
 }
 
-/* NULL: it is of another family. */
+/* Returns the bytes of an interface's address, or NULL if it is of another family. */
 static const void *bytes_of(const struct ifaddrs *a, int family)
 {
     const void *address = a->ifa_addr;
@@ -52,7 +53,8 @@ static const void *bytes_of(const struct ifaddrs *a, int family)
                              : (const void *)&((const struct sockaddr_in6 *)address)->sin6_addr;
 }
 
-/* The kernel lists IPv4 addresses from the oldest, and IPv6 addresses from the newest. */
+/* Returns true if the interface of `own` has an older address of this family. The kernel lists IPv4
+ * addresses from the oldest, and IPv6 addresses from the newest. */
 static bool has_older(const struct ifaddrs *all, const struct ifaddrs *own, int family)
 {
     const size_t size = strcspn(own->ifa_name, ":"); /* without a label */

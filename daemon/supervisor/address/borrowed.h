@@ -1,11 +1,13 @@
-/* borrowed.h - tells an address that keepalived has added from the host's own. Threads: one. */
+/* borrowed.h - distinguishes an address that keepalived has added from the host's own. Threads:
+ * one. */
 #ifndef RAFTD_SUPERVISOR_ADDRESS_BORROWED_H
 #define RAFTD_SUPERVISOR_ADDRESS_BORROWED_H
 
 #include "supervisor/address/cidr.h"
 
-/* For an address that this host has. The kernel does not record which program has added one. So
- * it is true if keepalived runs, or if the interface has an older address of the same family. */
+/* Returns true if keepalived or a similar program has probably added this address of the host. The
+ * kernel does not record that, so this guesses: true if keepalived runs, or if the interface has an
+ * older address of the same family. */
 bool borrowed_is_likely(const struct cidr *c);
 
 #endif

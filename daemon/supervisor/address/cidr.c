@@ -79,7 +79,8 @@ bool cidr_contains(const struct cidr *subnet, const struct cidr *c)
     return subnet->family == c->family && at == subnet->prefix;
 }
 
-/* A subnet of two addresses has neither an address of its own nor one for broadcasts (RFC 3021). */
+/* Returns true for the network or broadcast address of an IPv4 subnet. A subnet of two addresses
+ * has neither (RFC 3021). */
 static bool is_edge_of_subnet(const struct cidr *c)
 {
     unsigned at = c->prefix;

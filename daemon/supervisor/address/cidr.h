@@ -7,7 +7,7 @@
 
 struct cidr {
     uint8_t family;
-    uint8_t prefix; /* in bits; 0: not given */
+    uint8_t prefix; /* in bits; 0 if not given */
     uint8_t bytes[16];
 };
 
@@ -15,7 +15,8 @@ struct cidr_text {
     char text[INET6_ADDRSTRLEN];
 };
 
-/* "10.0.0.1", "10.0.0.1/24", "fd00::1/64", "[fd00::1]/64". False: it is none of these. */
+/* Parses an address such as "10.0.0.1", "10.0.0.1/24", "fd00::1/64" or "[fd00::1]/64". Returns
+ * false if the text is invalid. */
 bool cidr_parse(const char *text, struct cidr *out);
 struct cidr_text cidr_text(const struct cidr *c); /* without the prefix */
 
@@ -23,9 +24,10 @@ uint8_t cidr_size(const struct cidr *c);                       /* of the address
 struct cidr cidr_alone(const struct cidr *c);                  /* with the longest prefix */
 bool cidr_is_single(const struct cidr *c);                     /* its subnet has no other address */
 bool cidr_is_same(const struct cidr *a, const struct cidr *b); /* whatever their prefixes are */
-bool cidr_is_link_local(const struct cidr *c); /* IPv6: each interface can have its own copy */
+bool cidr_is_link_local(const struct cidr *c); /* IPv6 only; such an address is per interface */
 bool cidr_contains(const struct cidr *subnet, const struct cidr *c);
-/* False for a multicast or broadcast address, that of the subnet itself, and the like. */
+/* Returns true if a host can have this address, and false for a multicast or broadcast address, the
+ * subnet's own address, and the like. */
 bool cidr_is_for_host(const struct cidr *c);
 
 #endif

@@ -22,7 +22,8 @@ enum {
     TRIAL_MS = 250,
 };
 
-/* In the header of a packet: of the source for the egress, and of the target for the ingress. */
+/* The offsets in a packet's header of the source address (egress) and the target address
+ * (ingress). */
 static const struct {
     int32_t arp, ipv4, ipv6;
 } offsets[] = {[EGRESS] = {14, 12, 8}, [INGRESS] = {24, 16, 24}};
@@ -46,7 +47,9 @@ static int bpf(enum bpf_cmd command, union bpf_attr *attr)
     return result < 0 ? -errno : (int)result;
 }
 
-/* A table of instructions. r1 is the packet, r0 a result, and r10 the end of the stack. */
+/* Loads the BPF program that drops the address's packets between the two times in `map`. Returns
+ * its descriptor, or -errno. In the table of instructions, r1 is the packet, r0 a result, and r10
+ * the end of the stack. */
 static int load_program(const struct cidr *c, enum direction d, int map)
 {
     const bool is_v4 = c->family == AF_INET;
@@ -117,7 +120,8 @@ static int load(struct filter *f, const struct cidr *c)
     return code < 0 ? code : 0;
 }
 
-/* In a time namespace, the program would have another clock than this process. */
+/* Tests the loaded program, and returns true if it drops a packet from the address. It does not in
+ * a time namespace, where it has another clock than this process. */
 static bool drops_a_packet(const struct filter *f, const struct cidr *c)
 {
     const bool is_v4 = c->family == AF_INET;
@@ -167,7 +171,8 @@ int filter_load(struct filter *f, struct ctl_error *e)
     return 0;
 }
 
-/* In this order, the silence does not end early if the process is killed between the two. */
+/* Sets the period in which the filter drops packets. The end is written first, so that the silence
+ * does not end early if the process is killed between the two writes. */
 void filter_set(const struct filter *f, uint64_t from, uint64_t until)
 {
     f->times[UNTIL] = until * 1000000;
@@ -178,9 +183,12 @@ void filter_set(const struct filter *f, uint64_t from, uint64_t until)
 
 enum action { CHECK, ATTACH, REPLACE };
 
-/* A qdisc of the kind `ingress` would take the egress filter, too, but for the wrong direction. It
- * may have come since the list was made. The ingress may be needed only after the first put, so a
- * filter that is there may be one of an earlier process. */
+/* Attaches the filter to one interface in one direction, or only checks that it could. Returns 0,
+ * or -errno.
+ *
+ * A qdisc of the kind `ingress` would take the egress filter, too, but for the wrong direction, and
+ * may have appeared since the interfaces were listed. An ingress filter is always replaced: it may
+ * be needed only after the first put, so an existing one may be from an earlier process. */
 static int attach(const struct filter *f, const struct sender *to, enum direction d,
                   enum action how)
 {
@@ -201,7 +209,8 @@ static int attach(const struct filter *f, const struct sender *to, enum directio
     return code || !first || first == -EEXIST ? code : netlink_put_filter(at, f->programs[d], true);
 }
 
-/* In the subnet of the address, even an ARP request of this host would mislead the clients. */
+/* Returns true if the interface must have the egress filter, because it has the address or is in
+ * its subnet. There, even an ARP request of this host would mislead the clients. */
 static bool needs_egress(const struct filter *f, const struct sender *to, uint32_t own)
 {
     struct survey s = {0};
@@ -210,7 +219,8 @@ static bool needs_egress(const struct filter *f, const struct sender *to, uint32
            (to->is_up && (netlink_survey(&f->address, to->index, &s) || s.subnet_on));
 }
 
-/* Linux answers for a link-local address only on its own interface. */
+/* Returns true if the interface needs the filter. For a link-local address only its own interface
+ * does, because Linux answers for it only there. */
 static bool concerns(const struct filter *f, const struct sender *to, uint32_t own)
 {
     return to->index == own || !cidr_is_link_local(&f->address);
@@ -258,7 +268,8 @@ int filter_attach(const struct filter *f, uint32_t own, bool replaces, struct ct
     return cover(f, own, replaces ? REPLACE : ATTACH, e);
 }
 
-/* The trial has a handle of its own, because the holder may be on this host. */
+/* Attaches and removes a trial filter. Returns 0, or an error. The trial has a handle of its own,
+ * because the holder may be on this host. */
 int filter_try(const struct filter *f, uint32_t own, struct ctl_error *e)
 {
     struct filter trial = *f;

@@ -124,7 +124,7 @@ int host_find(const char *interface, struct cidr *c, struct link *link, struct c
 
 bool host_has_borrowed(const char *interface, const struct cidr *c, struct link *link)
 {
-    static struct ctl_error ignored; /* large */
+    static struct ctl_error ignored; /* too large for the stack */
     struct survey s = {0};
     struct cidr copy = *c;
 
@@ -134,7 +134,8 @@ bool host_has_borrowed(const char *interface, const struct cidr *c, struct link 
 
 /* ---- Capabilities ---- */
 
-/* A capability that is not inheritable is not ambient either. This process keeps it. */
+/* Keeps the programs that raftctl runs from inheriting its network capabilities. Clearing the
+ * inheritable set also clears the ambient set. This process keeps the capabilities. */
 static void keep_from_programs(bool has_filter)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};

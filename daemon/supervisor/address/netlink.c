@@ -28,12 +28,12 @@ struct request {
         struct nlmsghdr head;
         char bytes[256];
     };
-    uint64_t by;   /* 0: no deadline */
+    uint64_t by;   /* 0 for no deadline */
     mnl_cb_t take; /* for each message of the answer; may be NULL */
     void *arg;
 };
 
-/* Returns the header of the family, all zeros. */
+/* Begins a netlink request, and returns its family-specific header, which is all zeros. */
 static void *begin(struct request *r, uint16_t type, uint16_t flags, size_t header_size)
 {
     struct nlmsghdr *head = mnl_nlmsg_put_header(r->bytes);
@@ -72,7 +72,8 @@ static int ask(struct request *r)
     return code;
 }
 
-/* The payload of an attribute that has at least this size, or NULL. */
+/* Returns the payload of the message's attribute of this type if it has at least `size` bytes, or
+ * NULL. */
 static const void *attribute(const struct nlmsghdr *m, size_t header_size, uint16_t type,
                              size_t size)
 {
@@ -294,7 +295,8 @@ static unsigned nearness(const struct cidr *own, const struct cidr *wanted)
     return own->family ? 1U + cidr_contains(wanted, own) : 0;
 }
 
-/* If there is an IFA_LOCAL, IFA_ADDRESS may be the other end of a tunnel. */
+/* Adds one address from the kernel's list to the result of the scan. IFA_LOCAL is preferred,
+ * because IFA_ADDRESS may then be the other end of a tunnel. */
 static int take_address(const struct nlmsghdr *m, void *arg)
 {
     const struct search *s = arg;
@@ -343,7 +345,7 @@ int netlink_survey(const struct cidr *c, uint32_t index, struct survey *out)
     return code;
 }
 
-/* ---- The floating address ---- */
+/* ---- The virtual IP ---- */
 
 static void begin_address(struct request *r, uint16_t type, uint16_t flags, const struct cidr *c,
                           uint32_t index)
@@ -356,7 +358,8 @@ static void begin_address(struct request *r, uint16_t type, uint16_t flags, cons
     mnl_attr_put(&r->head, IFA_ADDRESS, cidr_size(c), c->bytes);
 }
 
-/* The kernel checks the capability first, and then finds that the request names no address. */
+/* Returns 0 if this process may change addresses, or -errno. It sends a request without an address,
+ * which the kernel rejects only after it has checked the capability. */
 int netlink_may_change(void)
 {
     struct request r = {0};
@@ -367,8 +370,9 @@ int netlink_may_change(void)
     return code == -EINVAL ? 0 : code;
 }
 
-/* An IPv6 address is not preferred, so that other programs do not choose it as their source. It has
- * no route, because a kernel may give its lifetime to the host's own route to that subnet. */
+/* Adds or refreshes the address with a lifetime of `seconds`. An IPv6 address is added as
+ * deprecated, so that other programs do not choose it as their source. It gets no route, because a
+ * kernel may give its lifetime to the host's own route to that subnet. */
 int netlink_put(const struct cidr *c, const char *label, uint32_t index, uint32_t seconds,
                 bool replaces, uint64_t by)
 {
@@ -388,7 +392,8 @@ int netlink_put(const struct cidr *c, const char *label, uint32_t index, uint32_
     return ask(&r);
 }
 
-/* -ENXIO: the interface has no IPv6 any more. */
+/* Removes the address with exactly this prefix length. Returns 0 also if it is not there, including
+ * -ENXIO, which means that the interface has no IPv6 any more. */
 int netlink_remove_form(const struct cidr *c, uint32_t index)
 {
     struct request r = {0};
@@ -406,7 +411,8 @@ int netlink_remove(const struct cidr *c, uint32_t index)
     return code || c->family != AF_INET ? code : netlink_remove_form(&alone, index);
 }
 
-/* Each IPv4 address has its own metric, so that its removal leaves the routes of the others. */
+/* Begins a request about the route to the address's subnet. Each IPv4 address has its own metric,
+ * so that its removal leaves the routes of the others. */
 static void begin_route(struct request *r, uint16_t type, uint16_t flags, const struct cidr *c,
                         uint32_t index)
 {
@@ -430,7 +436,8 @@ static void begin_route(struct request *r, uint16_t type, uint16_t flags, const 
     mnl_attr_put_u32(&r->head, RTA_DST, address & htonl(UINT32_MAX << (32U - c->prefix)));
 }
 
-/* If an IPv6 route exists, the kernel takes the new lifetime, and answers EEXIST. */
+/* Adds or refreshes the route to the address's subnet. EEXIST counts as a success, because the
+ * kernel answers so after it has given an existing IPv6 route the new lifetime. */
 int netlink_put_route(const struct cidr *c, const struct cidr *from, uint32_t index,
                       uint32_t seconds)
 {

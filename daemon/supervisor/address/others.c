@@ -8,7 +8,7 @@
 #include "supervisor/address/probe.h"
 
 enum {
-    ROUND_MS = 125,  /* outside the line and on a holder: the least time for the answers */
+    ROUND_MS = 125,  /* outside the queue and on a holder: the minimum wait for replies */
     PROBE_MS = 5000, /* between two probes of a holder */
     WARN_MS = 60000, /* between two warnings about another host */
 };
@@ -67,7 +67,8 @@ static void forget_answers(struct addresses *all)
     }
 }
 
-/* A holder does not ping: the other host would ask for its MAC, and so announce the address. */
+/* Sends one round of probes for all addresses. A holder does not ping, because the other host would
+ * ask for its MAC, and so announce the address. */
 static void begin_round(struct addresses *all)
 {
     uint32_t index = all->items[0].link.index;
@@ -179,7 +180,9 @@ static void vet(struct addresses *all, const struct resource_context *c)
     }
 }
 
-/* The puts make turns frequent enough. An answer before a probe may be from the previous holder. */
+/* Probes periodically on a holder, and warns if another host has an address, too. It needs no
+ * timer, because refreshing the addresses wakes the loop often enough. Replies from before a probe
+ * are discarded, because they may be from the previous holder. */
 static void watch(struct addresses *all, uint64_t now)
 {
     struct finding found = {HEARD_NO_HOST, NULL};

@@ -143,7 +143,7 @@ struct frame {
     union packet packet;
     size_t size;
     uint16_t protocol;
-    struct mac all; /* reaches each host that may have the address */
+    struct mac all; /* the destination that reaches each host that may have the address */
 };
 
 static const struct mac broadcast = {{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}};
@@ -161,7 +161,8 @@ static uint16_t checksum(const void *data, size_t size, uint32_t sum)
     return htons((uint16_t)~sum);
 }
 
-/* For ICMPv6 that has its addresses and its body. The checksum also covers length and protocol. */
+/* Completes the header and the checksum of an ICMPv6 packet whose addresses and body are set. The
+ * checksum also covers length and protocol. */
 static void finish_ipv6(struct frame *f, uint16_t body_size)
 {
     struct ip6_hdr *ip = &f->packet.ping6.ip;
@@ -176,7 +177,8 @@ static void finish_ipv6(struct frame *f, uint16_t body_size)
                                                 (uint32_t)body_size + IPPROTO_ICMPV6);
 }
 
-/* A solicitation goes to the group of all addresses that have the same last three bytes. */
+/* Returns the probe for an address: an ARP request, or an IPv6 neighbor solicitation. The latter
+ * goes to the multicast group of all addresses with the same last three bytes. */
 static struct frame probe_of(const struct cidr *c, const struct link *link)
 {
     if (c->family == AF_INET) {
@@ -195,7 +197,7 @@ static struct frame probe_of(const struct cidr *c, const struct link *link)
     return f;
 }
 
-/* No router passes it on. */
+/* Returns a ping from `own` to the address `c`. Its hop limit is 1, so no router forwards it. */
 static struct frame ping_of(const struct cidr *c, const struct cidr *own)
 {
     struct frame f;
@@ -239,7 +241,8 @@ static void send_to(int fd, const struct frame *f, const struct link *link, cons
     (void)sendto(fd, &f->packet, f->size, 0, (const struct sockaddr *)&to, sizeof to);
 }
 
-/* A decoy goes to this host's own MAC, so a switch passes it to no port. */
+/* Sends one round of probes: a broadcast, and the unicast probes and pings that `h` asks for. A
+ * decoy goes to this host's own MAC, so a switch forwards it to no port. */
 void probe_send(int fd, const struct cidr *c, const struct link *link, const struct hearing *h)
 {
     struct frame f = probe_of(c, link);
@@ -260,7 +263,8 @@ void probe_send(int fd, const struct cidr *c, const struct link *link, const str
 
 /* ---- Answers ---- */
 
-/* A second interface in the same network answers for all IPv4 addresses of this host. */
+/* Returns true if the MAC belongs to an interface of this host. That happens because a second
+ * interface in the same network answers for all IPv4 addresses of this host. */
 static bool is_own(const struct ifaddrs *interfaces, const uint8_t *mac)
 {
     for (const struct ifaddrs *i = interfaces; i; i = i->ifa_next) {
@@ -273,7 +277,8 @@ static bool is_own(const struct ifaddrs *interfaces, const uint8_t *mac)
     return false;
 }
 
-/* A switch may send the answer from its own MAC, so the MAC in the answer counts. */
+/* Parses a received packet into a reply to a probe. It uses the MAC inside the packet if there is
+ * one, because a switch may send the reply from its own MAC. */
 static struct probe_answer answer_of(const union packet *p, const struct sockaddr_ll *from)
 {
     struct probe_answer a = {

@@ -19,17 +19,20 @@ struct probe_answer {
     struct mac from;
 };
 
-/* The request for an IPv4 address. An announcement is the same with the address as its sender. */
+/* Returns an ARP probe for an IPv4 address. An announcement is the same packet with the address as
+ * its sender. */
 struct ether_arp probe_arp(const struct cidr *c, const struct link *link);
 
-int probe_open(void); /* a socket that receives nothing yet, or -errno */
-/* The socket will receive only the packets about these addresses. 0 or -errno. */
+int probe_open(void); /* returns a socket that receives nothing yet, or -errno */
+/* Makes the socket receive only the packets about these addresses. Returns 0, or -errno. */
 int probe_select(int fd, const struct cidr *addresses, uint32_t count);
-/* Before each round. `index` is an interface, or 0 for all. */
+/* Binds the probe socket to the interface `index`, or to all if that is 0. Call it before each
+ * round. */
 void probe_listen(int fd, uint32_t index);
-/* One round. A probe that cannot be sent is like one that is lost. */
+/* Sends one round of probes for the address. Errors are ignored, because a probe that cannot be
+ * sent is like one that is lost. */
 void probe_send(int fd, const struct cidr *c, const struct link *link, const struct hearing *h);
-/* Gives each answer to `take`, and never waits. */
+/* Passes each received reply to the callback, without blocking. */
 void probe_take(int fd, void (*take)(void *arg, const struct probe_answer *answer), void *arg);
 
 #endif

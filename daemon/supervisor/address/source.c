@@ -3,7 +3,8 @@
 #include "base/minmax.h"
 #include "supervisor/address/netlink.h"
 
-/* If the survey fails, the form stays. */
+/* Returns the virtual IP with the prefix length that it has to be added with. If the host's
+ * addresses cannot be listed, the previous choice stays. */
 const struct cidr *source_choose(struct source *s, const struct cidr *c, uint32_t index)
 {
     struct survey found = {0};
@@ -33,8 +34,9 @@ int source_settle(const struct source *s, const struct cidr *c, uint32_t index)
     return code ? code : netlink_remove_form(c, index);
 }
 
-/* While the host has no address of its own, the route lets it answer clients. It is at least as wide
- * as the lost subnet, whose route then wins as soon as it is back. */
+/* Adds, changes or removes the route that a virtual IP needs as /32. While the host has no address
+ * of its own, the route lets it answer clients. It is at least as wide as the lost subnet, whose
+ * route then wins as soon as it is back. */
 int source_route(struct source *s, const struct cidr *c, uint32_t index)
 {
     struct cidr wanted = *c, old = *c;

@@ -1,27 +1,31 @@
-/* source.h - keeps a floating IPv4 address from becoming the source of the host's connections.
+/* source.h - keeps a virtual IPv4 address from becoming the source of the host's connections.
  *
- * The kernel takes the first address of a subnet as the source, and each prefix length makes another
- * subnet. So once the host has had an address nearby, the floating one has its prefix length only
- * behind an address with the same length. Otherwise it is put as /32. Threads: one. */
+ * The kernel takes the first address of a subnet as the source, and each prefix length makes
+ * another subnet. So once the host has had an address nearby, the virtual IP gets its prefix length
+ * only behind an address with the same length. Otherwise it is added as /32. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_ADDRESS_SOURCE_H
 #define RAFTD_SUPERVISOR_ADDRESS_SOURCE_H
 
 #include "supervisor/address/cidr.h"
 
-struct source {       /* all zeros: new */
-    struct cidr form; /* the address as it has to be put */
-    struct cidr own;  /* the host's address nearby, or its last one; family 0: it has had none */
-    bool has_company; /* it has that address now */
+struct source {       /* starts as all zeros */
+    struct cidr form; /* the virtual IP with the prefix length that it is added with */
+    struct cidr own;  /* the host's current or last address nearby; family 0 if it has had none */
+    bool has_company; /* the host has that address now */
     bool is_primary;
-    bool is_missing;      /* the interface has the floating address in no form */
-    uint8_t route_prefix; /* of the route that was put last; 0: none */
+    bool is_missing;      /* the interface lacks the virtual IP, with any prefix length */
+    uint8_t route_prefix; /* the prefix length of the route that was added last; or 0 */
 };
 
-/* Before each put. Returns `form`. */
+/* Chooses whether the virtual IP is added with its own prefix length or as /32, and returns it in
+ * that form. Call it each time before the address is added or refreshed. */
 const struct cidr *source_choose(struct source *s, const struct cidr *c, uint32_t index);
-/* After a put that has added `form`: removes the other form. 0 or -errno. */
+/* Removes the virtual IP's other form (/32, or its own prefix length) after the chosen form was
+ * added. Returns 0, or -errno. */
 int source_settle(const struct source *s, const struct cidr *c, uint32_t index);
-/* After each put: routes what the form /32 and the host's own address leave out. 0 or -errno. */
+/* Adds the route to the part of the subnet that neither the virtual IP as /32 nor the host's own
+ * address covers. Call it each time after the address is added or refreshed. Returns 0, or
+ * -errno. */
 int source_route(struct source *s, const struct cidr *c, uint32_t index);
 
 #endif

@@ -5,7 +5,8 @@
 
 #define BLANKS " \t"
 
-/* False: it is empty, too long, or given twice. */
+/* Copies an interface name or label to `name`. Returns false if the text is empty or too long, or
+ * if `name` is already set. */
 static bool take_name(char name[IFNAMSIZ], const char *text, size_t size)
 {
     if (name[0] || !size || size >= IFNAMSIZ) {

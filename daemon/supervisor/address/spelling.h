@@ -10,10 +10,10 @@
 
 struct spelling {
     struct cidr cidr;
-    char interface[IFNAMSIZ], label[IFNAMSIZ]; /* "": not given */
+    char interface[IFNAMSIZ], label[IFNAMSIZ]; /* "" if not given */
 };
 
-/* 0, or the error. */
+/* Parses the value of --address into `out`. Returns 0, or an error. */
 int spelling_read(const char *text, struct spelling *out, struct ctl_error *e);
 
 #endif

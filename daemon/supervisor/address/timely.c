@@ -15,8 +15,9 @@ static void spoil(int number)
     pending.msg_iov = NULL;
 }
 
-/* The kernel has to read `pending` itself, so that spoil() works until the last moment. sendmsg()
- * does not take a volatile header. */
+/* Arms the timer, and sends `pending` unless the deadline has passed. It uses the raw system call,
+ * because the kernel has to read the volatile header itself, so that spoil() works until the last
+ * moment. */
 static int send_before(int fd, timer_t timer, uint64_t deadline)
 {
     const struct itimerspec at = {.it_value = {.tv_sec = (time_t)(deadline / 1000),
@@ -34,7 +35,8 @@ static int send_before(int fd, timer_t timer, uint64_t deadline)
     return pending.msg_iov ? -errno : -ETIME;
 }
 
-/* The program inherits the action and the mask, so both are put back. */
+/* Sends the message only if the deadline has not passed. It restores the action and the mask of the
+ * timer's signal, because the program would inherit them. */
 int timely_send(int fd, const struct msghdr *message, uint64_t deadline)
 {
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGRTMIN};
