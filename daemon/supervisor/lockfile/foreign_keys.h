@@ -1,9 +1,10 @@
-/* foreign_keys.h - words that people expect in the file of a lock, mostly from keepalived.
- * Threads: any. */
+/* foreign_keys.h - advice for keywords that do not exist in a lock file, but that users expect
+ * there, mostly from keepalived. Threads: any. */
 #ifndef RAFTD_SUPERVISOR_LOCKFILE_FOREIGN_KEYS_H
 #define RAFTD_SUPERVISOR_LOCKFILE_FOREIGN_KEYS_H
 
-/* What to write in place of the first word of `text`. NULL: the word is not known. */
+/* Returns advice on what to write instead of the keepalived keyword that begins `text`, or NULL if
+ * the word is not known. */
 const char *foreign_key_advice(const char *text);
 
 #endif

@@ -36,7 +36,9 @@ static int fail_to_read(const char *path, int error, struct ctl_error *e)
     return e->code;
 }
 
-/* In a directory with the sticky bit, such as /tmp, other users cannot replace a file. */
+/* Returns an error if another user could change `part`, which is a component of the lock file's
+ * path, and otherwise 0. A directory with the sticky bit, such as /tmp, is safe, because other
+ * users cannot replace a file in it. */
 static int check_rights(const char *path, const char *part, const struct stat *st,
                         struct ctl_error *e)
 {
@@ -52,7 +54,9 @@ static int check_rights(const char *path, const char *part, const struct stat *s
                     is_own ? "chmod go-w" : "chown -h root", shell_path(part).text);
 }
 
-/* Checks each name from the root down. After a link, it begins again with the link's target. */
+/* Checks that the lock file is a readable regular file that no other user can change. Returns 0, or
+ * an error. It checks each component from the root down, and begins again with the target of a
+ * link. */
 static int check_path(const char *path, struct ctl_error *e)
 {
     char whole[3 * PATH_MAX], part[sizeof whole], target[PATH_MAX] = "";
@@ -89,14 +93,15 @@ static int check_path(const char *path, struct ctl_error *e)
 /* ---- Values ---- */
 
 struct reading {
-    enum option_id ids[OPT_COUNT]; /* of the keys */
+    enum option_id ids[OPT_COUNT]; /* the option of each key */
     struct invocation *inv;
-    struct invocation overridden; /* by the command line: these values are only checked */
+    /* values that the command line overrides, which are only checked */
+    struct invocation overridden;
     struct ctl_error error;
     uint32_t continued; /* the first line that ends with a backslash */
 };
 
-/* The block is never freed, and stays reachable. */
+/* Keeps an allocated block reachable until the process ends, and returns it. It is never freed. */
 static void *keep_block(void *block)
 {
     static void **kept;
@@ -111,8 +116,9 @@ static char *keep(const char *text)
     return keep_block(mem_strdup(text));
 }
 
-/* The shell reads the quotes and comments of a script. Only quotes around all of it are removed,
- * unless the shell needs them for the path of a program. */
+/* Returns a script from the lock file as the shell should get it. The shell itself interprets
+ * quotes and comments. Only quotes around the whole script are removed, unless the shell needs them
+ * for the path of a program. */
 static char *read_script(const char *typed)
 {
     char *copy = keep(typed);
@@ -125,7 +131,8 @@ static char *read_script(const char *typed)
     return !*inner || (is_wrapped && !is_path) ? inner : keep(typed);
 }
 
-/* `dev NAME` and `label NAME` belong to the address before them. Returns the next item, or NULL. */
+/* Appends to `address` the `dev NAME` and `label NAME` that follow it in a list. Returns the next
+ * item of the list, or NULL. */
 static char *join_names(struct buf *address, char **rest)
 {
     char *word = strtok_r(NULL, SEPARATORS, rest);
@@ -144,7 +151,7 @@ static int take_list(struct invocation *inv, enum option_id id, char *list, uint
 {
     const char *lookalike = text_find_lookalike(list, strlen(list));
 
-    if (lookalike) { /* no address or unit has one in its name */
+    if (lookalike) { /* no address or unit has such a character in its name */
         return ctl_fail(e, -RD_EUSAGE, "%s: %s", ctl_options[id].name, lookalike);
     }
     char *rest;

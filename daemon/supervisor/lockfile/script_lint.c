@@ -17,9 +17,9 @@
 
 enum { SCRIPT_SIZE = 65536, FINDING_SIZE = 768, SEARCH_MS = 5000 };
 
-struct finding { /* the first one */
+struct finding { /* the first mistake that was found */
     enum option_id key;
-    char text[FINDING_SIZE]; /* "": there is none */
+    char text[FINDING_SIZE]; /* "" if there is none */
 };
 
 struct subject {
@@ -30,7 +30,7 @@ struct subject {
 
 /* ---- Simple commands. More of the shell's grammar is a task for ShellCheck ---- */
 
-/* The index after the word that names this program. 0: there is none. */
+/* Returns the index after the command's word that names this program, or 0 if there is none. */
 static uint32_t after(const struct script_step *s, const char *program)
 {
     for (uint32_t i = 0; i < s->count && strcmp(s->words[0], "echo") != 0; i++) {
@@ -59,7 +59,8 @@ static bool has_option(const struct script_step *s, uint32_t from, char letter,
 
 /* ---- The mistakes ---- */
 
-/* The pattern is the last word that is neither an option nor a part of a redirection. */
+/* Returns true if the regular expression of a grep or pgrep command matches `line`. The pattern is
+ * the last word that is neither an option nor a part of a redirection. */
 static bool pattern_matches(const struct script_step *s, uint32_t from, const char *line)
 {
     const int flags = has_option(s, from, 'i', "--ignore-case") ? REG_ICASE : 0;
@@ -83,7 +84,8 @@ static bool is_for_other_user(const struct script_step *s, uint32_t from)
            !after(s, "root") && !after(s, "0");
 }
 
-/* These options of pgrep select processes in a way that may leave out raftctl. */
+/* Returns true if pgrep has an option that selects processes in a way that may leave out
+ * raftctl. */
 static bool is_narrowed(const struct script_step *s, uint32_t from)
 {
     return has_option(s, from, 'x', "--exact") || has_option(s, from, 'A', "--ignore-ancestors") ||
@@ -99,7 +101,8 @@ static bool pgrep_finds(const struct script_step *s, const char *line)
            pattern_matches(s, from, line);
 }
 
-/* `ps -e` and `ps -C NAME` show no command line of raftctl. */
+/* Returns true if the command is a `ps` that would print raftctl's command line. `ps -e` and `ps -C
+ * NAME` do not. */
 static bool lists_command_lines(const struct script_step *s)
 {
     const uint32_t from = after(s, "ps");
@@ -132,10 +135,10 @@ static bool exits_with_failure(const struct script_step *s)
     return is_command(s, "exit") && s->count > 1 && strcmp(s->words[1], "0") != 0;
 }
 
-/* Follows one process through a pipeline that begins with ps. */
+/* The state of following one process through a pipeline that begins with ps. */
 struct sieve {
     bool is_listed;
-    bool is_chosen; /* by a grep without -v */
+    bool is_chosen; /* a grep without -v has selected the process */
 };
 
 static uint32_t after_grep(const struct script_step *s)
@@ -143,7 +146,8 @@ static uint32_t after_grep(const struct script_step *s)
     return after(s, "grep") ? after(s, "grep") : after(s, "egrep");
 }
 
-/* True: the pipeline ends here, and has chosen the process with this command line. */
+/* Follows the process with the command line `line` through the next command of a ps pipeline.
+ * Returns true if the pipeline ends here, and has selected that process. */
 static bool sift(struct sieve *v, const struct script_step *s, const char *line)
 {
     const uint32_t grep = after_grep(s);
@@ -182,12 +186,14 @@ static void report(const struct subject *x, const char *place, const char *fault
     }
 }
 
-/* A script that counts the lines has usually allowed for that of grep. A script with `case`, such
- * as an init script, is accepted, because it is unknown which of its parts is the check. */
+/* Reports a check script that finds raftctl or its own grep among the processes, or that stops
+ * keepalived. A script that counts the lines has usually allowed for grep's own line. A script with
+ * `case`, such as an init script, is accepted, because it is unknown which of its parts is the
+ * check. */
 static void examine(const struct subject *x, const char *text, const char *place)
 {
     static const char better[] = "Use pidof or pgrep -x, or send the service a request";
-    static struct script_step s; /* large */
+    static struct script_step s; /* too large for the stack */
     struct sieve own = {0}, of_grep = {0};
     struct buf grep_line = BUF_INIT;
     bool finds = false, finds_grep = false, stops = false, has_modes = false;
@@ -195,7 +201,7 @@ static void examine(const struct subject *x, const char *text, const char *place
     while (*text) {
         text = script_read_step(text, &s);
         const uint32_t grep = after_grep(&s);
-        if (grep && !of_grep.is_chosen) { /* the grep that chooses is the one to be found */
+        if (grep && !of_grep.is_chosen) { /* the selecting grep is the one that may find itself */
             put_words(&s, &grep_line);
         }
         finds |= sift(&own, &s, x->own_line) || pgrep_finds(&s, x->own_line);
@@ -219,7 +225,8 @@ static void examine(const struct subject *x, const char *text, const char *place
     }
 }
 
-/* The shell does not wait for a command in the background, and reports success for it. */
+/* Reports a check that runs in the background. The shell does not wait for such a command, and
+ * reports success for it. */
 static void examine_background(const struct subject *x, const char *line)
 {
     struct script_word w = {.end = line};
@@ -243,7 +250,8 @@ static void examine_background(const struct subject *x, const char *line)
     }
 }
 
-/* As in `sh FILE`, `bash -e FILE` and `. FILE`. */
+/* Returns true if the command runs a file through a shell, as in `sh FILE`, `bash -e FILE` and `.
+ * FILE`. */
 static bool has_shell(const struct script_step *s)
 {
     static const char *const shells[] = {"sh", "bash", "dash", ".", "source"};
@@ -261,8 +269,9 @@ static bool has_shell(const struct script_step *s)
     return false;
 }
 
-/* Only what can run is opened. A data file may be on the service's disk, where a read can hang and
- * keeps the mount busy. A file with a zero byte is no script. */
+/* Lints the file at an absolute path if it is a script. Only a file that can run is opened, because
+ * a data file may be on the service's disk, where a read can hang and keeps the mount busy. A file
+ * with a zero byte is no script. */
 static void examine_file(const struct subject *x, const char *path, bool is_for_shell)
 {
     static char text[SCRIPT_SIZE];
@@ -281,7 +290,8 @@ static void examine_file(const struct subject *x, const char *path, bool is_for_
     }
 }
 
-/* The words of it that a search for a service may find. */
+/* Appends the parts of raftctl's own command line that a check's search for the service may
+ * match. */
 static void put_own_line(const struct invocation *inv, struct buf *line)
 {
     static const enum option_id texts[] = {OPT_LOCK_FILE, OPT_CHECK, OPT_READY, OPT_NOTIFY};
@@ -298,11 +308,12 @@ static void put_own_line(const struct invocation *inv, struct buf *line)
     }
 }
 
-/* Runs in a subprocess, and sends its finding. */
+/* Lints the scripts of --check and --ready in a subprocess, and sends the first mistake to
+ * raftctl. */
 static void search(void *invocation)
 {
     static const enum option_id scripts[] = {OPT_CHECK, OPT_READY};
-    static struct script_step s; /* large */
+    static struct script_step s; /* too large for the stack */
     const struct invocation *inv = *(const struct invocation **)invocation;
     struct finding finding = {0};
     struct buf line = BUF_INIT;
@@ -345,7 +356,8 @@ int script_lint_checks(const struct invocation *inv, const char *override, struc
     return lock_file_blame(inv, line, e);
 }
 
-/* With `move` in the line, a standby that only asks would move the address. */
+/* Warns if the command of --attach already ends with `move` or `where`. With `move`, a standby that
+ * only asks would move the address. */
 void script_lint_attach(struct invocation *inv)
 {
     struct buf command = BUF_INIT;

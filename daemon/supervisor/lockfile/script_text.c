@@ -5,7 +5,8 @@
 
 #define OPERATORS ";&|()<>\n"
 
-/* After the $( or ${ at `at`, with all that is inside. */
+/* Returns the position after the $(...) or ${...} that begins at `at`, including all that is nested
+ * in it. */
 static const char *after_brackets(const char *at)
 {
     const char open = at[1], close = open == '(' ? ')' : '}';
@@ -23,7 +24,8 @@ static const char *after_brackets(const char *at)
     return at;
 }
 
-/* Between double quotes, a backslash stays before most characters, as in "a\.b". */
+/* Returns true if `at` is a backslash that escapes the next character, within the open `quote`.
+ * Between double quotes, a backslash stays before most characters, as in "a\.b". */
 static bool is_escape(const char *at, char quote)
 {
     return *at == '\\' && at[1] && quote != '\'' && (quote != '"' || strchr("$`\"\\\n", at[1]));
@@ -74,8 +76,8 @@ bool script_next_word(const char *at, struct script_word *w)
     return true;
 }
 
-/* Where another command begins within the word: at "$(", at a backtick, or in the next line after
- * an open quote. NULL: nowhere. */
+/* Returns where another command begins within the word: at "$(", at a backtick, or in the next line
+ * after an open quote. Returns NULL if none does. */
 static const char *inner_command(const struct script_word *w)
 {
     for (const char *at = w->start; at < w->end; at++) {

@@ -5,13 +5,14 @@
 #include "base/buf.h"
 
 struct script_word {
-    const char *start, *end; /* as it is written */
+    const char *start, *end; /* the word as it is written */
     bool is_operator;        /* such as && or > */
     bool is_expanded;        /* only the shell knows its value, as with $HOME or * */
     struct buf value;        /* without quotes. The caller frees it */
 };
 
-/* Reads the word at or after `at`. False: only blanks or a comment are left. */
+/* Reads the shell word at or after `at` into `w`. Returns false if only blanks or a comment are
+ * left. */
 bool script_next_word(const char *at, struct script_word *w);
 
 enum { SCRIPT_WORDS_MAX = 32, SCRIPT_WORD_SIZE = 256 };
@@ -21,7 +22,7 @@ enum { SCRIPT_WORDS_MAX = 32, SCRIPT_WORD_SIZE = 256 };
 struct script_step {
     char words[SCRIPT_WORDS_MAX][SCRIPT_WORD_SIZE];
     uint32_t count;
-    bool feeds_next; /* through a pipe */
+    bool feeds_next; /* a pipe connects it to the next command */
 };
 
 /* Reads the first simple command of the text, and returns the text after it. */

@@ -10,10 +10,11 @@
 
 struct script_use {
     bool has_arguments;
-    bool is_for_systemd; /* it is going to run in /, with the PATH of systemd */
+    bool is_for_systemd; /* the script will run in /, with the PATH of systemd */
 };
 
-/* Appends the first warning, if there is one. */
+/* Checks the script's syntax and its programs, and appends the first warning to `out`, if there is
+ * one. */
 void script_warning(const char *script, const struct script_use *use, struct buf *out);
 /* Returns true if /bin/sh has the operator &> of bash, which dash lacks. */
 bool script_shell_redirects_both(void);
