@@ -12,8 +12,7 @@
 
 enum {
     SENT_MAX = 256,
-    BYTES_MAX =
-        4 * 1024 * 1024, /* of values: later writes wait for them while their own timeout runs */
+    BYTES_MAX = 4 * 1024 * 1024, /* of values in flight, which use up the timeout of later writes */
 };
 
 struct sent {
