@@ -1,20 +1,20 @@
 /* log.h - one line for each decision, with key=value fields, on stderr.
  *
- * The module that decides writes the line, once. As text it is "<time> <level> <room>: message
- * key=value ...". The room is the directory of daemon/ that the line is about. If stderr is the
- * journal, a "<N>" priority replaces the time and the level. As JSON it is one object per line. The
- * pure directories (raft, state, health, node) never log.
+ * The module that decides writes the line, once. As text it is "<time> <level> <module>: message
+ * key=value ...", where the module is the directory of daemon/ that the line is about. If stderr is
+ * the journal, a "<N>" priority replaces the time and the level. As JSON it is one object per line.
+ * The pure directories (raft, state, health, node) never log.
  *
- * After log_init() a log line never blocks the process. If stderr is a pipe, socket or terminal
- * and is full, the line is dropped. A later line says how many were dropped. Libraries write to
- * stderr, too. A full pipe or terminal does not block them either, if log_init() could open it
- * again with O_NONBLOCK. Before log_init(), and in raftctl, which does not call it, a line waits
- * while stderr is full. A file needs log_use_thread().
+ * After log_init() a log line never blocks the process. If stderr is a pipe, socket or terminal and
+ * is full, the line is dropped. A later line says how many were dropped. Libraries write to stderr,
+ * too. A full pipe or terminal does not block them either, if log_init() could open it again with
+ * O_NONBLOCK. Before log_init(), and in raftctl, which does not call it, a line waits while stderr
+ * is full. A file needs log_use_thread().
  *
- * A line has at most PIPE_BUF bytes. Fields that do not fit are left out, and `left_out` is
- * their number.
+ * A line has at most PIPE_BUF bytes. Fields that do not fit are left out, and `left_out` is their
+ * number.
  *
- *   log_notice("raft", "became leader", LOG_U64("term", term), LOG_STR("reason", why));
+ * Example: log_notice("raft", "became leader", LOG_U64("term", term), LOG_STR("reason", why));
  *
  * Threads: any (each line is one write). */
 #ifndef RAFTD_BASE_LOG_H

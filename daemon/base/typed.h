@@ -3,12 +3,11 @@
  * Blanks around the value are removed, and so is one pair of quotes around the whole value.
  *
  * A '#' or ';' after a blank begins a comment. In a text (TYPED_TEXT) it belongs to the value
- *   - between quotes or brackets: "password='x # y'"
- *   - if it is a '#' and a word follows directly: "node #1". In options of raftctl the same is
- *     true for ';'.
+ * - between quotes or brackets: "password='x # y'"
+ * - if it is a '#' and a word follows directly: "node #1". In raftctl's options, so does a ';'.
  *
- * If the user may have meant something else, the caller gets a sentence about it (`doubt`) to report.
- * The only error is a look-alike (text.h) in place of a blank or a quote, which typed_check() finds.
+ * If the user may have meant something else, the caller gets a warning to report. The only error is
+ * a look-alike (text.h) in place of a blank or a quote, which typed_check() finds.
  *
  * Threads: any. Ownership: the value points into the text. */
 #ifndef RAFTD_BASE_TYPED_H
