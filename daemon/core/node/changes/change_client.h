@@ -11,7 +11,7 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
     uint64_t token;
     mono_ms deadline;
     struct peer_change change; /* as it is sent to the leader */
-    /* the second half of a replacement: the server that was added; 0: this is none */
+    /* in the second half of a replacement, the server that was added; otherwise 0 */
     raft_id replaced_by;
     raft_id asked; /* the leader that was asked last; 0: none, or it refused */
     raft_term asked_term;
@@ -19,12 +19,13 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
     bool begun;        /* a leader reported that it has begun */
     bool asked_others; /* an earlier leader was asked, too, and sent no final answer */
     bool has_killed;   /* a leader reported that a program did not stop in time */
-    mono_ms retry_at;  /* when to ask again; if `told` is DONE: when to answer at the latest */
-    raft_id ends;      /* TRANSFER: the leader that was asked first; its leadership ends */
-    /* TRANSFER: another node leads. Wait for the old leader's answer until this time; 0: no
-     * other node leads yet */
+    /* when to ask again; once the leader has answered DONE, when to answer at the latest */
+    mono_ms retry_at;
+    raft_id ends; /* TRANSFER: the leader that was asked first; its leadership ends */
+    /* TRANSFER: once another node leads, wait for the old leader's answer until this time;
+     * otherwise 0 */
     mono_ms over_at;
-    struct peer_change_reply told; /* the leader's last progress, or its DONE */
+    struct peer_change_reply told; /* the leader's last progress report, or its DONE */
     struct leaving leaving;
 };
 

@@ -1,9 +1,8 @@
 /* Changes of the membership and of the leader, on the leader that was asked for them.
  *
- * In each turn the leader compares what a task wants with the membership. If that is committed,
- * the task is done. Else the leader takes the next step, or refuses with the reason. A task need
- * not survive this leader: the asking node asks the next leader, which looks at the same
- * membership. */
+ * In each turn the leader compares what a task wants with the membership. If that is committed, the
+ * task is done. Otherwise the leader takes the next step, or refuses. A task need not survive this
+ * leader, because the asking node asks the next one, which has the same membership. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,11 +11,11 @@
 #include "core/node/internal.h"
 
 enum {
-    TASKS_MAX = 128, /* changes that this leader works on */
-    /* for this long, a new server that refuses connections is dialled again */
+    TASKS_MAX = 128, /* the most changes that this leader works on */
+    /* how long a new server that refuses connections is redialed */
     DIAL_RETRY_MS = 1000,
     DIAL_MAX_MS = 3500, /* for this long, a new server that does not answer is dialled */
-    ALIVE_TIMEOUTS = 3, /* election timeouts for which a task goes on after a question */
+    ALIVE_TIMEOUTS = 3, /* election timeouts for which a request keeps a task alive */
     PENDING_MS = 3000,  /* for this long, a change waits for another one to be committed */
 };
 
@@ -42,7 +41,8 @@ static void task_retry_soon(const struct node *n, struct node_task *t)
     task_retry(t, n->now + n->config.raft.heartbeat_ms / 4 + 1);
 }
 
-/* A member that was just added or has just come back is unheard or behind for a moment. */
+/* Returns true if the refusal `code` may be premature, so that the task should retry. A member that
+ * was just added or has just come back is unheard or behind for a moment. */
 static bool may_be_early(const struct node *n, const struct node_task *t, int code)
 {
     bool is_unable =
@@ -52,20 +52,20 @@ static bool may_be_early(const struct node *n, const struct node_task *t, int co
            (is_unable && n->now < t->asked_at + n->config.raft.election_timeout_ms);
 }
 
-/* Another change is usually committed within milliseconds. */
+/* Returns true if the refusal `code` is probably transient, as when another change is pending. */
 static bool may_pass(const struct node *n, const struct node_task *t, int code)
 {
     return may_be_early(n, t, code) || code == -RD_ETRANSFER ||
            (code == -RD_ECHANGE_PENDING && n->now < t->asked_at + PENDING_MS);
 }
 
-/* No refusal may rest on a membership that is not committed, so the task waits. */
+/* Returns true if the membership is uncommitted. No refusal may rest on it, so the task waits. */
 static bool may_be_undone(const struct node *n)
 {
     return view_of(n).change_pending;
 }
 
-/* Has a link between this learner and a voter been missing for long? Then `why` says which. */
+/* Returns true, and fills in `why`, if this learner has long lacked a link to a voter. */
 static bool lacks_link(struct node *n, raft_id id, char why[PEER_WHY_SIZE])
 {
     struct raft_reason reason;
@@ -80,7 +80,8 @@ static bool lacks_link(struct node *n, raft_id id, char why[PEER_WHY_SIZE])
     return true;
 }
 
-/* The core knows no addresses, and takes a learner that cannot connect for a slow one. */
+/* Returns true, and fills in `why`, if a missing link explains the core's refusal of a promotion.
+ * The core knows no addresses, and takes a learner that cannot connect for a slow one. */
 static bool blames_link(struct node *n, raft_id id, int code, char why[PEER_WHY_SIZE])
 {
     return code == -RD_EWOULD_LOSE_QUORUM
@@ -120,7 +121,7 @@ static int begin_handover(struct node *n, const struct node_task *t, raft_id tar
     return handover_begin(n, &request, why);
 }
 
-/* A leader does not remove itself. It hands over, and its successor removes it when it is asked. */
+/* Hands over so that the successor can remove or demote this leader. Returns false if refused. */
 static bool hand_over_first(struct node *n, struct node_task *t)
 {
     char why[PEER_WHY_SIZE];
@@ -138,7 +139,7 @@ static bool hand_over_first(struct node *n, struct node_task *t)
     return task_tell_handing_over(n, t);
 }
 
-/* The entry renews no lease, so no release changes anything for it. */
+/* Appends a no-op that renews no lease, so that it has no effect in any release. */
 raft_index change_server_begin_trial(struct node *n)
 {
     static const uint8_t note = STOPWATCH_RENEWED;
@@ -147,7 +148,7 @@ raft_index change_server_begin_trial(struct node *n)
     core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
                                       .propose = {.data = data, .is_noop = true}});
     blob_unref(data);
-    rd_assert(n->fx.propose_code == 0); /* the core would have taken a change */
+    rd_assert(n->fx.propose_code == 0); /* the core was ready to take a change */
     return n->fx.propose_index;
 }
 
@@ -184,7 +185,7 @@ static bool propose_kind(struct node *n, struct node_task *t, enum raft_change_k
     return propose(n, t, &c);
 }
 
-/* The wanted result is in force. The task is done when it is committed. */
+/* Finishes a task whose result is in force once that is committed. Returns false when finished. */
 static bool done_when_committed(struct node *n, struct node_task *t, raft_index index,
                                 enum raft_role role)
 {
@@ -194,7 +195,7 @@ static bool done_when_committed(struct node *n, struct node_task *t, raft_index 
     return task_done(n, t, index, role);
 }
 
-/* ---- Adding a server that is no member yet ---- */
+/* ---- Adding a server that is not a member yet ---- */
 
 static bool refuse_removed(struct node *n, struct node_task *t, const char *why)
 {
@@ -282,7 +283,7 @@ static bool add_dial(struct node *n, struct node_task *t)
     return task_progress(n, t, PEER_CHANGE_DIALLING, 0, 0);
 }
 
-/* A peer's refusal becomes an answer to a client, so only codes that can be true are kept. */
+/* Maps a peer's refusal code to the code for the client, keeping only codes that can be true. */
 static int code_of_refusal(int code)
 {
     bool fits = code == -RD_EUNREACHABLE || code == -RD_EWRONG_CLUSTER || code == -RD_ENOT_EMPTY ||
@@ -297,7 +298,7 @@ void change_server_unreachable(struct node *n, raft_id peer, int code, const cha
     code = code_of_refusal(code);
     for (uint32_t i = n->tasks.count; i > 0; i--) {
         struct node_task *t = &n->tasks.items[i - 1];
-        /* it may be starting */
+        /* the server may be starting */
         bool patient = code == -RD_EUNREACHABLE && n->now < t->dial_since + DIAL_RETRY_MS;
         if (t->state != NODE_TASK_DIALLING || t->change.id != peer || patient) {
             continue;
@@ -327,7 +328,7 @@ bool change_server_candidate(const struct node *n, uint32_t number, raft_id *id,
 
 /* ---- Adding a server that is a member already ---- */
 
-/* A learner that is to become a voter: report its progress. */
+/* Reports the progress of a learner that is to become a voter. Returns false if the task ends. */
 static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
 {
     char text[PEER_WHY_SIZE];
@@ -346,7 +347,7 @@ static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
     return task_progress(n, t, PEER_CHANGE_CATCHING_UP, peer.match, view.last);
 }
 
-/* NULL: the member has the wanted role. Else which role it has, and what to do. */
+/* Returns NULL if the member has the wanted role, or else a text with its role and what to do. */
 static const char *other_role(const struct peer_change *want, const struct raft_member *member)
 {
     if (want->learner) {
@@ -401,7 +402,7 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
                            refusals_advice(n, member->id));
     }
     bool catches_up = member->role == RAFT_LEARNER && !t->change.learner && !t->change.no_wait;
-    /* it is down, or about to refuse us */
+    /* the member is down, or about to refuse us */
     if (!catches_up && !t->change.no_wait && t->state == NODE_TASK_NEW &&
         n->now < t->asked_at + DIAL_RETRY_MS && contact_silent_ms(n, member->id, n->now)) {
         task_retry_soon(n, t);
@@ -414,7 +415,7 @@ static bool add_member(struct node *n, struct node_task *t, const struct raft_me
     return done_when_committed(n, t, raft_membership(n->raft)->index, member->role);
 }
 
-/* Nothing is dialled, because the node does not run yet. */
+/* Proposes an invitation, without dialing, because the node does not run yet. */
 static bool add_invitation(struct node *n, struct node_task *t)
 {
     const struct raft_member *other = address_owner(n, &t->change);
@@ -510,7 +511,7 @@ static bool turn_address(struct node *n, struct node_task *t)
         return done_when_committed(n, t, m->index, member->role);
     }
     const struct raft_member *other = address_owner(n, &t->change);
-    /* if it does not work, the two exchange their addresses */
+    /* if the address does not work for its owner, the two members swap addresses */
     if (other && address_works(n, other)) {
         return may_be_undone(n) || task_refuse(n, t, -RD_EINVALID, "%s is reached at %s",
                                                node_short_label(n, other->id).text, other->address);
@@ -519,7 +520,7 @@ static bool turn_address(struct node *n, struct node_task *t)
     return propose(n, t, &c);
 }
 
-/* The final answer: the leadership that ends, and the successor. */
+/* Builds the final answer to a handover from this node to `to`, which leads in `term`. */
 static struct peer_change_reply handed_to(const struct node *n, raft_id to, raft_term term)
 {
     return (struct peer_change_reply){
@@ -536,14 +537,14 @@ static bool turn_transfer(struct node *n, struct node_task *t)
         return true; /* change_server_handed_over() ends it */
     }
     if (t->change.id == n->config.raft.id &&
-        !transfer_is_waiting(view.phase)) { /* it leads, and goes on */
+        !transfer_is_waiting(view.phase)) { /* the target leads already, and stays */
         if (!t->change.no_pin) {
             applications_note_named(n, view.term);
         }
         reply = handed_to(n, n->config.raft.id, view.term);
         return task_finish(n, t, &reply);
     }
-    if (t->change.term != view.term) { /* the question arrived late */
+    if (t->change.term != view.term) { /* the request arrived late */
         return task_refuse(n, t, -RD_ETRANSFER_FAILED, "%s leads again, in term %" PRIu64,
                            node_short_label(n, n->config.raft.id).text, view.term);
     }
@@ -560,7 +561,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     return t->change.no_wait ? task_finish(n, t, &reply) : task_tell_handing_over(n, t);
 }
 
-typedef bool task_turn(struct node *n, struct node_task *t); /* false: the task is over */
+typedef bool task_turn(struct node *n, struct node_task *t); /* false if the task is over */
 
 static task_turn *const task_table[] = {
     [PEER_CHANGE_ADD] = turn_add,           [PEER_CHANGE_PROMOTE] = turn_promote,
@@ -569,7 +570,7 @@ static task_turn *const task_table[] = {
     [PEER_CHANGE_INVITE] = turn_add,
 };
 
-/* ---- The end of a hand-over ---- */
+/* ---- The end of a handover ---- */
 
 static bool transfer_is_over(struct node *n, struct node_task *t, const struct handover_end *end)
 {
@@ -602,7 +603,7 @@ void change_server_handed_over(struct node *n, const struct handover_end *end)
     }
 }
 
-/* ---- Being asked, and time ---- */
+/* ---- Requests and timeouts ---- */
 
 static struct node_task *task_find(const struct node *n, raft_id origin,
                                    const struct peer_change *change)
@@ -629,9 +630,9 @@ static bool is_waiting_for_handover(const struct node_task *t)
     return t->hands_over || (t->change.kind == PEER_CHANGE_TRANSFER && t->state == NODE_TASK_BEGUN);
 }
 
-/* Could another leader make the result wrong? A step-down says nothing about the membership. While
- * a change is pending, most others only wait or are refused for that. And of two voters, the other
- * cannot be elected without this one, so a dead one can still be removed by force. */
+/* Returns true if another leader could make the task's result wrong. A step-down does not depend on
+ * the membership, and most tasks only wait or are refused while a change is pending. Of two voters,
+ * the other cannot be elected alone, so a dead one can still be removed by force. */
 static bool fears_a_rival(const struct node *n, const struct node_task *t,
                           const struct raft_view *view)
 {
@@ -644,9 +645,8 @@ static bool fears_a_rival(const struct node *n, const struct node_task *t,
     return membership_voters(raft_membership(n->raft)) > 2;
 }
 
-/* Another leader may have changed the membership since. So this node neither answers nor begins
- * a change until it has a lease, or until a majority has answered a message that it sent after
- * it was asked. */
+/* Returns true if this node has a lease, or a majority has answered a message sent after the task
+ * was requested. Until then the task waits: another leader may have changed the membership. */
 static bool leads_still(const struct node *n, const struct node_task *t,
                         const struct raft_view *view)
 {
@@ -656,8 +656,8 @@ static bool leads_still(const struct node *n, const struct node_task *t,
     return lease > 0 || raft_quorum_age(n->raft, n->now) <= n->now - t->asked_at;
 }
 
-/* The task is not asked for any more, so it takes no step. If it has not begun, it is kept for a
- * while: a new task would need a new proof for leads_still(), which may be as late as this one. */
+/* Closes a task that is no longer requested. If it has not begun, it is kept idle for a while,
+ * because a new task would need a new proof for leads_still(), which may be just as late. */
 static void rest_or_close(struct node *n, struct node_task *t)
 {
     t->retry_at = t->alive_until + TASK_KEEP_TIMEOUTS * task_interval(n, t->origin);
@@ -669,7 +669,7 @@ static void rest_or_close(struct node *n, struct node_task *t)
 static void turn_task(struct node *n, struct node_task *t, const struct raft_view *view)
 {
     if (is_waiting_for_handover(t)) {
-        /* the end of the hand-over ends it, even if no client waits any more */
+        /* the end of the handover ends the task, even if no client waits any more */
         t->retry_at = UINT64_MAX;
         if (view->phase == TRANSFER_STOP || n->handover.current.has_killed) {
             (void)task_tell_handing_over(n, t);
@@ -691,7 +691,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
     }
 }
 
-/* Makes space for one more task, by dropping finished ones. */
+/* Drops a finished task if the table is full. Returns true if there is space for another. */
 static bool make_space(struct node *n)
 {
     for (uint32_t i = 0; i < n->tasks.count && n->tasks.count == TASKS_MAX; i++) {
@@ -713,7 +713,7 @@ static void ask_again(struct node *n, struct node_task *t, mono_ms alive_until)
     t->told.step = (enum peer_change_step)0;
 }
 
-/* 0, or the code of the refusal. */
+/* Checks a new change request. Returns 0 if it can become a task, or the code of the refusal. */
 static int check_ask(struct node *n, raft_id from, const struct peer_change *change,
                      const struct raft_view *view, struct peer_change_reply *reply)
 {
@@ -727,8 +727,8 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
     if (view->state != RAFT_LEADER || elsewhere) {
         return -RD_ENOT_LEADER;
     }
-    /* No final answer: an earlier question may have led to a change whose task is closed, or the
-     * removal may be undone. A removed node ends its changes when it learns of its removal. */
+    /* The refusal is not final: an earlier request may have led to a change whose task is closed,
+     * or the removal may be undone. A removed node ends its changes when it learns of that. */
     if (!membership_find(raft_membership(n->raft), from)) {
         return -RD_ENOT_READY;
     }

@@ -1,11 +1,12 @@
-/* An invitation holds an id and an address. The first node that answers there takes it up: the
+/* An invitation reserves an id and an address. The first node that answers there accepts it: the
  * leader writes its store into the membership, and from then on all other stores are refused. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "core/node/internal.h"
 
-/* A node with our cluster id has taken it up before, in an entry that this log lacks. */
+/* Accepts an empty node, or a node with our cluster id, which has accepted the invitation before in
+ * an entry that this log lacks. A removed store is never accepted. */
 bool invitations_fit(const struct node *n, const struct peer_hello *hello)
 {
     const struct raft_view view = view_of(n);
@@ -46,7 +47,8 @@ int invitations_answer(const struct node *n, const struct peer_hello *hello,
                : say(refusal, -RD_ENOT_FOUND, hello->id, "is not known here");
 }
 
-/* If the core refuses, because another change is under way, a later turn asks again. */
+/* On the leader, binds an invitation to the node that answers at its address. If the core refuses
+ * because another change is under way, a later turn tries again. */
 void invitations_turn(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);

@@ -4,9 +4,10 @@
 
 #include "core/node/node.h"
 
-/* May the node of this hello take up an invitation? */
+/* Returns true if the sender of this hello may accept an invitation. */
 bool invitations_fit(const struct node *n, const struct peer_hello *hello);
-/* Is the hello a question about an invitation? Then the code of the refusal is the answer. Else 0. */
+/* If the hello asks about an invitation, returns the error code that encodes its state, and fills
+ * in the text of `refusal`. Otherwise returns 0. */
 int invitations_answer(const struct node *n, const struct peer_hello *hello,
                        struct peer_refusal *refusal);
 void invitations_turn(struct node *n);

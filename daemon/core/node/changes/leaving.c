@@ -13,7 +13,7 @@ bool node_is_leaving(const struct node *n, raft_id id)
     return own_is_leaving(n->state, id, node_member_store(n, id));
 }
 
-/* 0: the change removes no member. */
+/* Returns the member that the change removes, or 0 if it removes none. */
 static raft_id leaver_of(const struct peer_change *c)
 {
     return c->kind == PEER_CHANGE_REMOVE ? c->id : c->replaces;
@@ -29,7 +29,8 @@ bool leaving_has_lapsed(const struct node *n, const struct peer_change *c)
     return needs_drain(n, c) && own_leaving_since(n->state, leaver_of(c)) != c->drained_at;
 }
 
-/* This node may not have applied the end of the lease yet, so only the leader's answer counts. */
+/* Returns true unless the leader has confirmed that the drain lasts. Only its answer counts,
+ * because this node may not have applied the end of the lease yet. */
 bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct leaving *l)
 {
     return needs_drain(n, c) && n->now >= l->sure_until;
@@ -42,7 +43,8 @@ mono_ms leaving_deadline(const struct node *n, const struct leaving *l)
     return l->seq && due > n->now ? due : UINT64_MAX;
 }
 
-/* Renews the lease of the drain. A forced removal has no `drained_at`, but is renewed, too. */
+/* Renews the lease of the drain. This includes a forced removal, although that has no
+ * `drained_at`. */
 void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *l)
 {
     const uint64_t lease = own_leaving_lease(n->state, leaver_of(c));
@@ -53,7 +55,8 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *
         return;
     }
     struct peer_leases *ask = mem_zalloc(peer_leases_size(1));
-    if (!l->open_since || l->term != view.term) { /* else a slow answer would never count */
+    /* a resend keeps its seq, or a slow answer would never count */
+    if (!l->open_since || l->term != view.term) {
         l->seq = ++n->keepalives.seq;
         l->open_since = n->now;
     }
@@ -64,7 +67,8 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *
     *output_send(n, view.leader) = (struct peer_msg){.type = PEER_LEASES, .leases = ask};
 }
 
-/* A TTL has at least four election timeouts, and a leader works on a question for three. */
+/* Records that the drain is safe for a quarter of the lease's remaining time. A TTL lasts at least
+ * four election timeouts, and a leader works on a request for three. */
 void leaving_on_reply(const struct node *n, struct leaving *l, const struct peer_leases *reply)
 {
     if (reply->process == n->config.process && reply->count && reply->items[0].seq == l->seq &&

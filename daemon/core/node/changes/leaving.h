@@ -1,7 +1,7 @@
 /* leaving.h - keeps a member drained while this node asks for its removal.
  *
- * The client has drained the member by a mark with a short lease (core/state/own.h), and has then
- * seen it without locks. A hand-over may take minutes, and the client may stand still. So this node
+ * The client has drained the member by a flag with a short lease (core/state/own.h), and has then
+ * seen it without locks. A handover may take minutes, and the client may be frozen. So this node
  * renews that lease, and asks a leader only while the drain is sure to last. */
 #ifndef RAFTD_CORE_NODE_CHANGES_LEAVING_H
 #define RAFTD_CORE_NODE_CHANGES_LEAVING_H
@@ -10,19 +10,22 @@
 
 struct node;
 
-struct leaving {  /* all zeros at first */
-    uint64_t seq; /* these three are of the last renewal that was sent */
+struct leaving {  /* the renewals of a drain's lease; starts zeroed */
+    uint64_t seq; /* these three describe the last renewal that was sent */
     raft_term term;
     mono_ms sent_at;
-    mono_ms open_since; /* when that seq was first sent; 0: it is answered */
+    mono_ms open_since; /* when that seq was first sent; 0 once it is answered */
     mono_ms sure_until; /* a leader that is asked before this time acts within the drain */
 };
 
-/* Both are false for a change without `drained_at`, and when the member is removed. */
+/* The first function returns true if the drain that the change requires has ended, and the second
+ * if the drain is not confirmed to last. Both return false for a change without `drained_at`, and
+ * once the member is removed. */
 bool leaving_has_lapsed(const struct node *n, const struct peer_change *c);
 bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct leaving *l);
 
-void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *l); /* if due */
+/* Renews the lease that keeps the leaving member drained, if that is due. */
+void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *l);
 void leaving_on_reply(const struct node *n, struct leaving *l, const struct peer_leases *reply);
 mono_ms leaving_deadline(const struct node *n, const struct leaving *l);
 

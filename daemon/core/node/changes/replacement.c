@@ -8,7 +8,8 @@ static bool has_or_awaits_vote(const struct raft_member *m)
     return m && (m->role == RAFT_VOTER || m->auto_promote);
 }
 
-/* A tombstone has no role, so only a repeat can name a removed member. */
+/* Checks that the member to replace exists. Only a repeated request may name a removed member,
+ * because a tombstone has no role to pass on. */
 int replacement_check(const struct node *n, const struct peer_change *c, char why[PEER_WHY_SIZE])
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -33,7 +34,8 @@ bool replacement_is_learner(const struct node *n, const struct peer_change *c)
     return (old || newcomer) && !has_or_awaits_vote(old) && !has_or_awaits_vote(newcomer);
 }
 
-/* A promotion beside a silent voter could enlarge the quorum, so that voter is demoted first. */
+/* Demotes a silent old voter first, because a promotion beside it could enlarge the quorum.
+ * Otherwise promotes the learner directly. */
 bool replacement_pass_vote(const struct node *n, const struct peer_change *c,
                            struct raft_change *out)
 {

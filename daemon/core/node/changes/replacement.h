@@ -14,12 +14,13 @@ int replacement_check(const struct node *n, const struct peer_change *c, char wh
  * away, because the old member may have passed it on already. */
 bool replacement_is_learner(const struct node *n, const struct peer_change *c);
 
-/* For a leader: sets the change that gives the old member's vote to an existing learner. Returns
- * false if it is not known yet whether the old member answers. */
+/* On the leader, sets `out` to the change that gives the old member's vote to an existing learner.
+ * Returns false if it is not known yet whether the old member answers. */
 bool replacement_pass_vote(const struct node *n, const struct peer_change *c,
                            struct raft_change *out);
 
-/* Explains what to do if the cluster has its maximum of voters or members. */
+/* Writes into `why` what to do when a replacement fails because the cluster has its maximum of
+ * voters or members. */
 void replacement_explain_limit(const struct node *n, const struct peer_change *c,
                                char why[PEER_WHY_SIZE]);
 

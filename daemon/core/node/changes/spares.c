@@ -68,8 +68,9 @@ static bool depends_on_a_site(const struct node *n, raft_id leaver, raft_id newc
     return sites_depend_on_one(&sites);
 }
 
-/* Returns true if the learner could not take over an application that the voter had. A shutdown stops
- * the applications before raftd, so one that had ended there counts, too, unless it is gone everywhere. */
+/* Returns true if the learner could not take over an application that the voter had. A shutdown
+ * stops the applications before raftd, so an application that had ended there counts too, unless it
+ * is gone everywhere. */
 static bool lacks_application(const struct node *n, raft_id voter, raft_id learner)
 {
     const struct application_table *t = node_applications(n);
@@ -192,7 +193,8 @@ static bool is_changing(const struct node *n, const struct node_health *health)
     return false;
 }
 
-/* Silence during a partition or an election says little, so this leader first has to lead for a while. */
+/* Returns true if this leader has led for long enough to trust its view of silent voters. Silence
+ * during a partition or an election says little. */
 static bool has_led_long_enough(const struct node *n)
 {
     return n->drops.sound_since &&
@@ -220,7 +222,8 @@ static struct raft_change due_swap(const struct node *n)
     return (struct raft_change){0};
 }
 
-/* A leader has a turn for each heartbeat, so this needs no deadline. */
+/* On the leader, swaps a dead voter for a learner when that is due. It needs no deadline, because a
+ * leader has a turn for each heartbeat. */
 void spares_turn(struct node *n)
 {
     struct spares *s = &n->spares;
@@ -244,7 +247,7 @@ void spares_turn(struct node *n)
     }
 }
 
-/* ---- Its record ---- */
+/* ---- Reporting a swap ---- */
 
 static bool is_asked_to_replace(const struct node *n, raft_id voter)
 {
@@ -257,7 +260,8 @@ static bool is_asked_to_replace(const struct node *n, raft_id voter)
     return false;
 }
 
-/* The leader that applies the entry reports it, because the one that has appended it may have died. */
+/* Reports a swap on the leader that applies its entry, because the leader that appended it may have
+ * died. */
 void spares_applied(struct node *n, const struct raft_membership *m)
 {
     if (view_of(n).state != RAFT_LEADER || m->index == 1) {

@@ -13,11 +13,13 @@ struct node;
 struct spares {
     uint64_t after_ms; /* the setting; 0: off */
     mono_ms check_at;  /* a swap that is not possible yet is considered again at this time */
-    raft_index trial;  /* of the swap that is due, as in struct raft_change; 0: there is none */
+    /* the trial entry of the swap that is due, as in struct raft_change; 0 if there is none */
+    raft_index trial;
 };
 
 void spares_turn(struct node *n);
-/* Reports the swap in the output of this turn, if `m`, which was just applied, has begun one. */
+/* Reports a swap of a voter for a learner in this turn's output, if the membership `m`, which was
+ * just applied, begins one. */
 void spares_applied(struct node *n, const struct raft_membership *m);
 
 #endif

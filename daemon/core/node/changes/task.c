@@ -15,14 +15,14 @@ void task_tell(struct node *n, const struct node_task *t, struct peer_change_rep
     reply->incarnation = t->change.incarnation;
     reply->seq = t->change.seq;
     if (t->change.kind != PEER_CHANGE_TRANSFER) {
-        reply->term = t->change.term; /* which question this answers */
+        reply->term = t->change.term; /* identifies the request that this answers */
     }
     *output_send(n, t->origin) =
         (struct peer_msg){.type = PEER_CHANGE_REPLY, .change_reply = mem_dup(reply, sizeof *reply)};
 }
 
-/* Sends the final answer and ends the task; always false. The answer is kept for a while,
- * because the question may arrive again and must not start a new task. */
+/* Sends the final answer, ends the task, and returns false. The answer is kept for a while, because
+ * the request may arrive again and must not start a new task. */
 bool task_finish(struct node *n, struct node_task *t, struct peer_change_reply *reply)
 {
     t->state = NODE_TASK_OVER;
@@ -58,7 +58,8 @@ bool task_refuse(struct node *n, struct node_task *t, int code, const char *form
     return task_finish(n, t, &reply);
 }
 
-/* Reports a new step at once, and growing numbers now and then. */
+/* Reports the task's progress to the asking node: a new step at once, and new numbers at most every
+ * TASK_PROGRESS_MS. Always returns true. */
 bool task_progress(struct node *n, struct node_task *t, enum peer_change_step step,
                    raft_index match, raft_index last)
 {
@@ -77,7 +78,8 @@ bool task_progress(struct node *n, struct node_task *t, enum peer_change_step st
     return true;
 }
 
-/* Tells the asking node the successor, and when the leader waits for its programs. */
+/* Reports the successor to the asking node, and whether the leader is waiting for its programs.
+ * Always returns true. */
 bool task_tell_handing_over(struct node *n, struct node_task *t)
 {
     struct peer_change_reply reply = {.step = PEER_CHANGE_HANDING_OVER,

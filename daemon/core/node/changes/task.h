@@ -1,5 +1,5 @@
 /* task.h - one change that this leader works on (change_server.h), and its answers to the node that
- * asks. The functions return whether the task goes on. */
+ * asks. The functions that return bool return true if the task continues. */
 #ifndef RAFTD_CORE_NODE_CHANGES_TASK_H
 #define RAFTD_CORE_NODE_CHANGES_TASK_H
 
@@ -9,16 +9,16 @@
 struct node;
 
 enum {
-    TASK_PROGRESS_MS = 200, /* between two reports of growing numbers */
+    TASK_PROGRESS_MS = 200, /* the interval between two progress reports */
     /* election timeouts for which a final answer, or a task that has not begun, is kept */
     TASK_KEEP_TIMEOUTS = 10,
 };
 
 enum node_task_state {
     NODE_TASK_NEW,
-    NODE_TASK_DIALLING, /* a server that is to be added */
-    NODE_TASK_BEGUN,    /* the entry is appended, or the hand-over has begun */
-    NODE_TASK_OVER,     /* `told` is the final answer */
+    NODE_TASK_DIALLING, /* dialing a server that is to be added */
+    NODE_TASK_BEGUN,    /* the entry is appended, or the handover has begun */
+    NODE_TASK_OVER,     /* the final answer was sent, and is kept for repeats */
 };
 
 struct node_task {
@@ -28,17 +28,18 @@ struct node_task {
     raft_index trial;   /* see raft_change */
     raft_term leads_in; /* the term in which this node was asked */
     mono_ms asked_at;
-    mono_ms alive_until; /* the origin asks again before this time; if not, the task stops */
-    mono_ms retry_at;    /* when to look at it again; UINT64_MAX: when its hand-over ends */
+    mono_ms alive_until; /* the task stops unless the origin repeats its request before this time */
+    mono_ms retry_at; /* when to run the task again; UINT64_MAX while it waits for its handover */
     mono_ms dial_since;
-    bool lacks_tls; /* for its refusal */
+    bool lacks_tls; /* passed on in its refusal */
     /* the member to change is the leader: it hands over, and its successor makes the change */
     bool hands_over;
     struct peer_change_reply told; /* the last answer */
     mono_ms told_at;
 };
 
-/* The asking node repeats its question after its own election timeout, which may be longer. */
+/* Returns the interval at which `origin` repeats its request: its own election timeout, or ours if
+ * that is longer. */
 mono_ms task_interval(const struct node *n, raft_id origin);
 
 void task_tell(struct node *n, const struct node_task *t, struct peer_change_reply *reply);
@@ -50,8 +51,8 @@ bool task_progress(struct node *n, struct node_task *t, enum peer_change_step st
                    raft_index match, raft_index last);
 bool task_tell_handing_over(struct node *n, struct node_task *t);
 
-/* Does this refusal of a change that was begun mean that it was undone? A learner that is not
- * promoted yet stays a member. */
+/* Returns true if this refusal of a change that had begun means that the change was undone. A
+ * learner that is merely not promoted yet stays a member. */
 static inline bool task_is_undone(const struct peer_change *c, int code)
 {
     return c->kind != PEER_CHANGE_TRANSFER &&

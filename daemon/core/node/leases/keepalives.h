@@ -1,6 +1,6 @@
-/* keepalives.h - clients' keepalives and their questions for the remaining time of key leases.
+/* keepalives.h - clients' keepalives, and their queries for the remaining time of key leases.
  *
- * The node that a client talks to sends all requests of a turn to the leader together, also if it
+ * The node that a client talks to sends all requests of a turn to the leader together, even if it
  * leads itself. It asks again until the answer comes, because a repeated keepalive does no harm.
  * While the node is behind (lag.h), the requests wait as they do without a leader. */
 #ifndef RAFTD_CORE_NODE_LEASES_KEEPALIVES_H
@@ -25,13 +25,15 @@ struct keepalives {
     mono_ms alarm;  /* no request needs a turn before this time */
     raft_id leader; /* the reachable leader as of the last turn, and its term */
     raft_term term;
-    struct timers renewed; /* for node_lease_lasts_until() */
+    /* when each lease expires after its last known renewal, for node_lease_lasts_until() */
+    struct timers renewed;
     struct timers foreign; /* the same, only for renewals through other members */
 };
 
 void keepalives_turn(struct node *n);
 void keepalives_on_reply(struct node *n, const struct peer_leases *reply);
-void keepalives_applied(struct node *n); /* after each command */
+/* Forgets the renewal times of the leases that the last applied command has changed. */
+void keepalives_applied(struct node *n);
 void keepalives_lost(struct node *n, raft_id peer);
 bool keepalives_cancel(struct node *n, uint64_t token);
 mono_ms keepalives_deadline(const struct node *n);

@@ -5,17 +5,18 @@
 
 enum {
     TTL_MIN_TIMEOUTS = 4,
-    ASKS_MAX = 1024,     /* more are dropped, and their senders ask again */
+    ASKS_MAX = 1024,     /* further requests are dropped, and their senders ask again */
     REVOKING_MAX = 1024, /* so that clients' writes do not wait behind all expired leases */
     ADOPT_MAX = 8192,    /* timers that a new leader sets in one turn */
     LOGGED_MAX = 8192,   /* ids in one entry */
-    GRACE_TIMEOUTS = 2,  /* for a client to find the new leader */
-    READING_SHARE = 4,   /* of the term's age, between two readings of a stopwatch */
+    GRACE_TIMEOUTS = 2,  /* election timeouts for a client to find the new leader */
+    READING_SHARE = 4,   /* readings are logged at intervals of the term's age divided by this */
 };
-static const mono_ms REVOKING = UINT64_MAX;        /* as a timer: the revocation is in the log */
+static const mono_ms REVOKING = UINT64_MAX; /* a timer's value while the revocation is in the log */
 static const uint64_t ROUNDS = UINT64_C(1) << 63U; /* tokens below it belong to reads.c */
 
-/* An election may need any member, and a short TTL has no time to spare for a slower one. */
+/* Rounds the wanted TTL up. A short TTL is based on the longest election timeout of the members,
+ * because an election may need any member, and such a TTL has no time to spare for a slower one. */
 uint64_t node_lease_ttl_s(const struct node *n, uint64_t wanted_ms)
 {
     const uint64_t timeout_ms =
@@ -39,13 +40,15 @@ void leases_begin(struct node *n, mono_ms gap)
     }
 }
 
-/* A lease that is partly revoked is due at once. */
+/* Returns when the lease expires if its TTL begins at `start`. A partly revoked lease is due at
+ * once. */
 static mono_ms expiry_from(const struct state_lease *lease, mono_ms start)
 {
     return lease->ended ? 0 : mono_after(start, lease->ttl_s * 1000);
 }
 
-/* A lease that the leader before this one had not let expire gets at least the grace. */
+/* Returns the expiry of a lease from an earlier leader: its TTL minus its known idle time. A lease
+ * that the previous leader had not let expire gets at least a grace period. */
 static mono_ms inherited_expiry(const struct node *n, const struct state_lease *lease)
 {
     mono_ms grace = GRACE_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
@@ -82,8 +85,8 @@ void leases_free(struct node *n)
     timers_clear(&n->leases.timers);
 }
 
-/* Each leader begins without timers, because it does not know which keepalives the leader before it
- * has answered. False: this node does not lead. */
+/* Resets the timers when the leadership changes, and returns true if this node leads. Each leader
+ * begins without timers, because it does not know which keepalives its predecessor has answered. */
 static bool follow_term(struct node *n)
 {
     struct leases *l = &n->leases;
@@ -147,8 +150,9 @@ void leases_applied(struct node *n)
 
 /* ---- Expiry ---- */
 
-/* The entry is valid only in this term, and only for the lease that this leader has timed: the log
- * may already have a client's revocation and a new grant of the same id. */
+/* Proposes the revocation of an expired lease. The entry is valid only in this term, and only for
+ * the grant that this leader has timed, because the log may already have a client's revocation and
+ * a new grant of the same id. */
 static int propose_revocation(struct node *n, uint64_t id)
 {
     const struct state_compare own_term = {.type = STATE_COMPARE_TERM, .number = n->leases.term};
@@ -163,8 +167,8 @@ static int propose_revocation(struct node *n, uint64_t id)
     return code;
 }
 
-/* When the next revocation may be proposed. If a message that arrived in time still waits for its
- * proof, it may renew the lease. */
+/* Returns when the next revocation may be proposed, or UINT64_MAX. None is proposed while a request
+ * that arrived in time still waits for its proof, because it may renew the lease. */
 static mono_ms revocation_due(const struct leases *l)
 {
     const struct timer *first = timers_first(&l->timers);
@@ -183,7 +187,7 @@ static void revoke_expired(struct node *n)
     while (revocation_due(l) <= lease_clock(n)) {
         uint64_t id = timers_first(&l->timers)->id;
 
-        if (propose_revocation(n, id)) { /* a hand-over, or no space */
+        if (propose_revocation(n, id)) { /* a handover is under way, or there is no space */
             l->retry_at = lease_clock(n) + n->config.raft.heartbeat_ms;
             return;
         }
@@ -192,7 +196,7 @@ static void revoke_expired(struct node *n)
     }
 }
 
-/* ---- Keepalives, and questions for the remaining time ---- */
+/* ---- Keepalives, and queries for the remaining time ---- */
 
 void leases_on_ask(struct node *n, raft_id from, const struct peer_leases *items)
 {
@@ -208,8 +212,8 @@ void leases_on_ask(struct node *n, raft_id from, const struct peer_leases *items
     }
 }
 
-/* A proof also holds for the messages of earlier rounds. If the core refuses the last round, the
- * next turn begins another. */
+/* Records a read index as the proof of leadership for the requests of this and earlier rounds. If
+ * the core refuses the last round, the next turn begins another. */
 void leases_on_index(struct node *n, const struct raft_read *read)
 {
     struct leases *l = &n->leases;
@@ -224,7 +228,8 @@ void leases_on_index(struct node *n, const struct raft_read *read)
     }
 }
 
-/* The first promise about an inherited lease has to clear its stopwatch on all nodes. */
+/* Returns true if the answer to this item has to wait for a log entry. The first promise about an
+ * inherited lease has to clear its stopwatch on all nodes. */
 static bool needs_entry(const struct node *n, const struct peer_lease *item)
 {
     const struct state_lease *lease =
@@ -259,12 +264,13 @@ static void propose_note(struct node *n, const struct buf *payload)
     core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
                                       .propose = {.data = data, .is_noop = true}});
     blob_unref(data);
-    if (n->fx.propose_code == 0) { /* else a hand-over holds it back */
+    if (n->fx.propose_code == 0) { /* otherwise a handover holds it back */
         n->leases.logged = n->fx.propose_index;
     }
 }
 
-/* Without space, one short entry clears all stopwatches, and this term needs no further one. */
+/* Proposes a no-op with the inherited leases that are being renewed. Without space for that, one
+ * short entry clears all stopwatches, and this term needs no further entry. */
 static void log_renewals(struct node *n)
 {
     struct leases *l = &n->leases;
@@ -285,7 +291,8 @@ static void log_renewals(struct node *n)
     propose_note(n, payload);
 }
 
-/* Ever more rarely, but before the last ones are trimmed from the log. */
+/* Returns true if the stopwatches should be logged again. The intervals grow with the age of the
+ * term, but new readings come before the last ones are trimmed from the log. */
 static bool readings_are_due(const struct node *n)
 {
     const struct leases *l = &n->leases;
@@ -296,8 +303,9 @@ static bool readings_are_due(const struct node *n)
            (are_far_back || passed >= (l->read_at - l->since) / READING_SHARE);
 }
 
-/* A reading must not follow an entry that clears its stopwatch, so it waits until that is applied.
- * If it cannot be logged, the next one makes up for it. */
+/* Logs the readings of the stopwatches when they are due. A reading must not follow an entry that
+ * clears its stopwatch, so it waits until that entry is applied. If it cannot be logged, the next
+ * reading makes up for it. */
 static void log_readings(struct node *n)
 {
     struct leases *l = &n->leases;
@@ -356,8 +364,9 @@ static void answer_item(struct node *n, struct peer_lease *item)
     item->remaining_ms = mono_left(now, expiry_of(n, lease));
 }
 
-/* A client may send its next keepalive to another member. If that one has no leader then, it needs
- * to know how long the client can wait. */
+/* Copies a reply with renewals to the other members that have an [api] port. A client may send its
+ * next keepalive to one of them, which, if it has no leader then, needs to know how long the client
+ * can wait. */
 static void share_reply(struct node *n, const struct lease_ask *ask)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -376,8 +385,8 @@ static void share_reply(struct node *n, const struct lease_ask *ask)
     }
 }
 
-/* Moves the renewals that wait for an entry to a new message, so that they delay no other item.
- * NULL: there are none. */
+/* Moves the renewals that wait for a log entry from `m` to a new message, so that they delay no
+ * other item. Returns that message, or NULL if there are none. */
 static struct peer_leases *take_unlogged(const struct node *n, struct peer_leases *m)
 {
     struct peer_leases *unlogged = NULL;
@@ -398,7 +407,8 @@ static struct peer_leases *take_unlogged(const struct node *n, struct peer_lease
     return unlogged;
 }
 
-/* Takes the items, and returns those that are renewed here, but may not be answered yet. */
+/* Answers a member's request, and takes over its items. Returns the items that are renewed here but
+ * must wait for a log entry, or NULL. */
 static struct peer_leases *answer(struct node *n, const struct lease_ask *ask)
 {
     bool renews = false;
@@ -420,8 +430,8 @@ static struct peer_leases *answer(struct node *n, const struct lease_ask *ask)
     return unlogged;
 }
 
-/* If nothing is committed, renewals that wait for an entry must leave room for the others. Their
- * senders ask again. */
+/* Answers the proved requests. Renewals that wait for an entry may fill only half of the table, so
+ * that others still fit if nothing is committed. The senders of dropped ones ask again. */
 void leases_serve(struct node *n)
 {
     struct leases *l = &n->leases;
@@ -449,8 +459,8 @@ void leases_serve(struct node *n)
     l->asks_count = kept;
 }
 
-/* A leader with leases takes a turn at each heartbeat even if it has no followers, because a long
- * gap counts as a pause. */
+/* Returns when the leases need the next turn. A leader with leases takes a turn at each heartbeat
+ * even without followers, because a long gap counts as a pause. */
 mono_ms leases_deadline(const struct node *n)
 {
     const struct leases *l = &n->leases;

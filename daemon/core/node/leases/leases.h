@@ -9,21 +9,22 @@
 
 struct node;
 
-struct lease_ask { /* a member's message, until this node has proved that it still leads */
+/* a member's request, which waits until this node has proved that it still leads */
+struct lease_ask {
     raft_id from;
     struct peer_leases *items;
     mono_ms arrived;
-    uint64_t round;   /* token of the question to the core */
+    uint64_t round;   /* token of the read-index request to the core */
     raft_index index; /* answer when this entry is applied; 0: there is no proof yet */
 };
 
 /* Times are on the clock of the leases, which stands still while the process is paused. */
 struct leases {
-    raft_term term;    /* in which this node leads; 0: it does not */
-    mono_ms paused_ms; /* the clock of the leases is so far behind the node's */
-    bool counts;       /* the first entry of the term was applied, */
-    mono_ms since;     /* at this time, */
-    mono_ms watched;   /* and at this one on the clock of the stopwatches */
+    raft_term term;    /* the term in which this node leads; 0 if it does not lead */
+    mono_ms paused_ms; /* how far the clock of the leases is behind the node's clock */
+    bool counts;       /* the first entry of the term was applied, so the leases' time runs */
+    mono_ms since;     /* when that entry was applied */
+    mono_ms watched;   /* the same moment on the clock of the stopwatches */
     uint64_t unseen;   /* leases from this id on may have no timer yet; 0: all have one */
     struct timers timers;
     uint32_t revoking;      /* revocations that this leader has proposed and not applied yet */
@@ -33,17 +34,22 @@ struct leases {
     uint64_t round;
     raft_index logged;  /* the last entry with renewals or readings. The next one waits for it */
     bool has_to_log;    /* an answer waits for an entry that can be proposed now */
-    mono_ms read_at;    /* all stopwatches were logged last at this time, */
-    raft_index read_to; /* up to this entry; 0: a member gets a later snapshot */
+    mono_ms read_at;    /* when all stopwatches were last logged */
+    raft_index read_to; /* the log's index at that time; 0 if a member gets a later snapshot */
     uint64_t unread;    /* the next readings begin with this id */
 };
 
-void leases_begin(struct node *n, mono_ms gap); /* a turn begins, so long after the last one */
+/* Stops the leases' clock for a pause of the process. Called when a turn begins, `gap` ms after the
+ * last one. */
+void leases_begin(struct node *n, mono_ms gap);
 void leases_on_ask(struct node *n, raft_id from, const struct peer_leases *items);
 void leases_on_index(struct node *n, const struct raft_read *read);
-void leases_applied(struct node *n); /* after each command */
-void leases_turn(struct node *n);    /* asks for proofs, and proposes renewals and revocations */
-void leases_serve(struct node *n);   /* answers the members */
+/* Updates the timers of the leases that the last applied command has changed. */
+void leases_applied(struct node *n);
+/* On the leader, requests proofs of its leadership, and proposes renewals and revocations. */
+void leases_turn(struct node *n);
+/* Answers the members' lease requests for which the leadership is proved. */
+void leases_serve(struct node *n);
 mono_ms leases_deadline(const struct node *n);
 void leases_free(struct node *n);
 

@@ -4,12 +4,13 @@
 #include "core/node/internal.h"
 
 enum {
-    STARTS_KEPT = 256,   /* without a search through all leases */
+    STARTS_KEPT = 256,   /* starts that are kept before all leases are searched for unused ones */
     READINGS_MAX = 4096, /* leases that are examined for one entry */
 };
 static const uint64_t READING = STATE_LEASE_ID_MAX + 1; /* set in each word of readings */
 
-/* A pause does not count, as in leases.c. Nor does a term whose leader has committed nothing. */
+/* Advances the clock while a leader is known. A pause does not count, as in leases.c, and neither
+ * does a term whose leader has committed nothing. */
 void stopwatches_begin(struct node *n, mono_ms gap)
 {
     mono_ms timeout = n->config.raft.election_timeout_ms;
@@ -43,8 +44,9 @@ const struct stopwatch_start *stopwatch_of(const struct node *n, const struct st
     return low < w->count ? &w->starts[low] : NULL;
 }
 
-/* Clocks may differ by a tenth each way, so 4/5 of a span that this node has measured have passed
- * on each clock. What it has taken from the log is true already, and counts in full. */
+/* Returns the lease's last logged reading plus the time since, or 0 if it has none. Clocks may
+ * differ by a tenth each way, so only 4/5 of the time that this node has measured counts. The
+ * reading from the log counts in full. */
 static mono_ms time_read(const struct node *n, const struct state_lease *lease, mono_ms clock)
 {
     const struct timer *read = timers_find(&n->stopwatches.read, lease->id);
@@ -60,7 +62,8 @@ static mono_ms reading_of(const struct node *n, const struct state_lease *lease)
     return max_u64(start ? (clock - start->at) * 4 / 5 : 0, time_read(n, lease, clock));
 }
 
-/* Both count up to the same moment, so their sum would count time twice. */
+/* Returns the larger of the measured idle time and the logged one. Both count up to the same
+ * moment, so their sum would count time twice. */
 mono_ms stopwatch_shows(const struct node *n, const struct state_lease *lease, mono_ms clock)
 {
     const struct stopwatch_start *start = stopwatch_of(n, lease);
@@ -91,7 +94,8 @@ uint64_t stopwatches_put_readings(const struct node *n, uint64_t from, struct bu
     return lease ? lease->id : 0;
 }
 
-/* A lease that was granted after `as_of` has only the id in common with the one that was timed. */
+/* Adopts logged readings that exceed this node's own. A lease that was granted after `as_of` is
+ * skipped, because it only shares its id with the one that was timed. */
 static void take_readings(struct node *n, raft_index as_of, struct cursor pairs)
 {
     struct stopwatches *w = &n->stopwatches;
@@ -187,8 +191,8 @@ static void free_restored(struct stopwatches *w)
     mem_free(w->restored);
 }
 
-/* Later entries may not be committed. If a snapshot or `recover` has replaced the log, renewals are
- * missing in it. */
+/* Replays the restored no-ops that lie after the log's base and are applied. Later entries may not
+ * be committed. If a snapshot or `recover` has replaced the log, renewals are missing in it. */
 void stopwatches_resume(struct node *n)
 {
     struct stopwatches found = n->stopwatches;
@@ -204,7 +208,8 @@ void stopwatches_resume(struct node *n)
     free_restored(&found);
 }
 
-/* The id may be granted again. */
+/* Clears the stopwatches of leases that were granted or revoked, because an id may be granted
+ * again. */
 void stopwatches_applied(struct node *n)
 {
     uint64_t id;
@@ -216,7 +221,8 @@ void stopwatches_applied(struct node *n)
     }
 }
 
-/* The leader copies its replies only to members with an [api] port. */
+/* Records the time of a grant or renewal. This needs an [api] port, because the leader copies its
+ * replies only to members that have one. */
 void stopwatches_hear(struct node *n, uint64_t id)
 {
     if (n->config.api_url[0] && state_lease(n->state, id)) {

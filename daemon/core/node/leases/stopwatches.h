@@ -1,18 +1,21 @@
-/* stopwatches.h - for how long each key lease has surely not been renewed. A new leader takes that
- * time off the TTL, so a lease ends however often the leader changes.
+/* stopwatches.h - a lease's *stopwatch* shows for how long the lease has certainly not been
+ * renewed. A new leader takes that time off the TTL, so a lease ends however often the leader
+ * changes.
  *
- * Each node keeps them in memory, and starts and clears them when it applies entries:
- *   a leader's first no-op, with the announcement   starts those that do not run
- *   a grant, or a no-op with the ids of leases      clears those of these leases
- *   a no-op with readings                           advances those that show less
- *   any other no-op, or a snapshot                  clears all
+ * Each node keeps the stopwatches in memory, and updates them when it applies entries:
+ * - A leader's first no-op, with the announcement, starts those that do not run.
+ * - A grant, or a no-op with the ids of leases, clears the stopwatches of these leases.
+ * - A no-op with readings advances those that show less.
+ * - Any other no-op, or a snapshot, clears all.
+ *
  * A leader answers no renewal while its own stopwatch for that lease runs. So each answered renewal
  * was sent before any stopwatch that still runs was started. The no-ops in a stored log of an
  * earlier release may have no payload.
  *
- * Readings are the leader's times, cut to hold on each clock. They serve nodes that restart or get a snapshot.
- * Their no-op is a STOPWATCH_RENEWED with the top bit set in each word, which no id of a lease has.
- * The first word is the leader's applied index. Pairs of an id and milliseconds follow. */
+ * Readings are the leader's times, reduced so that they hold on every clock. They serve nodes that
+ * restart or get a snapshot. Their no-op is a STOPWATCH_RENEWED with the top bit set in each word,
+ * which no lease id has. The first word is the leader's applied index. Pairs of an id and
+ * milliseconds follow. */
 #ifndef RAFTD_CORE_NODE_LEASES_STOPWATCHES_H
 #define RAFTD_CORE_NODE_LEASES_STOPWATCHES_H
 
@@ -32,8 +35,8 @@ struct stopwatch_start {
     mono_ms at;       /* on `clock` */
 };
 
-/* The stopwatch of a lease began with the first announcement after its grant and its last logged
- * renewal. So an announcement takes no time for each lease. */
+/* A lease's stopwatch began with the first announcement after its grant and its last logged
+ * renewal. It is looked up on demand, so an announcement needs no work for each lease. */
 struct stopwatches {
     mono_ms clock;                  /* runs only while this node knows a leader */
     struct stopwatch_start *starts; /* by ascending index */
@@ -46,21 +49,31 @@ struct stopwatches {
     uint32_t restored_count, restored_capacity;
 };
 
-void stopwatches_restore(struct node *n, const struct raft_entry *e); /* each entry of the log */
-void stopwatches_resume(struct node *n);             /* then, when the state is restored */
-void stopwatches_begin(struct node *n, mono_ms gap); /* a turn begins, so long after the last one */
-void stopwatches_on_noop(struct node *n, const struct raft_entry *e); /* when it is applied */
-void stopwatches_applied(struct node *n);                             /* after each command */
-/* Notes a grant or a renewal for node_lease_idle_ms(), if this node hears of all renewals. */
+/* Keeps a stored no-op for stopwatches_resume(). Call it for each entry of the restored log. */
+void stopwatches_restore(struct node *n, const struct raft_entry *e);
+/* Replays the restored no-ops, once the state is restored. */
+void stopwatches_resume(struct node *n);
+/* Advances the stopwatches' clock. Called when a turn begins, `gap` ms after the last one. */
+void stopwatches_begin(struct node *n, mono_ms gap);
+/* Starts, advances or clears stopwatches, as the applied no-op `e` says. */
+void stopwatches_on_noop(struct node *n, const struct raft_entry *e);
+/* Clears the stopwatches of the leases that the last applied command has changed. */
+void stopwatches_applied(struct node *n);
+/* Records a grant or a renewal for node_lease_idle_ms(), if this node hears of all renewals. */
 void stopwatches_hear(struct node *n, uint64_t id);
 void stopwatches_clear(struct node *n);
-/* NULL: it does not run. The result borrows until the next entry is applied. */
+/* Returns the start of the lease's stopwatch, or NULL if it is not running. The result is valid
+ * until the next entry is applied. */
 const struct stopwatch_start *stopwatch_of(const struct node *n, const struct state_lease *lease);
-/* What it shows when `clock` has this value. */
+/* Returns the idle time that the lease's stopwatch shows when the stopwatches' clock is at
+ * `clock`. */
 mono_ms stopwatch_shows(const struct node *n, const struct state_lease *lease, mono_ms clock);
-uint64_t stopwatches_first_unread(const struct node *n); /* where the last leader stopped */
-/* Appends the payload for some leases from this id on, or nothing if none of their stopwatches runs.
- * Returns the id with which to continue; 0: these were the last. */
+/* Returns the lease id at which a new leader continues the readings of the last leader, or 0 to
+ * begin with the first. */
+uint64_t stopwatches_first_unread(const struct node *n);
+/* Appends a no-op payload with the readings of some leases from the id `from` on, or nothing if
+ * none of their stopwatches runs. Returns the id with which to continue, or 0 after the last
+ * lease. */
 uint64_t stopwatches_put_readings(const struct node *n, uint64_t from, struct buf *out);
 
 #endif

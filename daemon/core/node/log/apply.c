@@ -5,8 +5,8 @@
 #include "base/minmax.h"
 #include "core/node/internal.h"
 
-/* The requests of a removed member are forgotten, because a new data directory with this id
- * counts its processes from 1 again. */
+/* Applies a membership entry. The requests of a removed member are forgotten, because a new data
+ * directory with this id counts its processes from 1 again. */
 static void apply_membership(struct node *n, const struct raft_entry *e)
 {
     struct raft_membership *m = mem_zalloc(sizeof *m);
@@ -27,7 +27,8 @@ static void apply_membership(struct node *n, const struct raft_entry *e)
     mem_free(m);
 }
 
-/* A later version wrote it. Skipping it would give this node another state than the others have. */
+/* Stops the process because the entry holds a command of a later version. Skipping it would make
+ * this node's state differ from the others'. */
 static void refuse_command(struct node *n, raft_index index)
 {
     char why[NODE_FATAL_SIZE];
@@ -39,7 +40,7 @@ static void refuse_command(struct node *n, raft_index index)
     output_fail(n, -RD_EFORMAT, why);
 }
 
-/* Returns the number of keys that it examined. */
+/* Applies a command entry to the state, and returns the number of keys that it examined. */
 static uint32_t apply_command(struct node *n, const struct raft_entry *e)
 {
     struct state_command command;
@@ -80,7 +81,8 @@ static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
     return 0;
 }
 
-/* Nothing is applied while a snapshot replaces the state. */
+/* Returns true if committed entries wait to be applied. Nothing is applied while a snapshot
+ * replaces the state. */
 bool apply_is_behind(const struct node *n)
 {
     const struct raft_view view = view_of(n);
@@ -93,7 +95,7 @@ void apply_turn(struct node *n)
     enum { APPLY_ENTRIES = 64, APPLY_BYTES = 8 * 1024 * 1024 }; /* limits of one read */
     struct raft_entry entries[APPLY_ENTRIES];
     uint32_t left = n->config.apply_max;
-    uint32_t keys = 0; /* few entries with many keys are enough for a turn, too */
+    uint32_t keys = 0; /* a few entries with many keys also fill a turn */
 
     lock_history_follow_clock(n->locks, n->now, n->wall_ms);
     lock_history_catch_up(n->locks, n->state, n->wall_ms);

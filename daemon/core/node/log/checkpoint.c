@@ -1,4 +1,4 @@
-/* The changed rows of the state, until the caller has stored them. */
+/* Keeps the changed rows of the state until the caller has stored them. */
 #include "core/node/internal.h"
 
 #include "base/minmax.h"
@@ -74,7 +74,7 @@ static bool has_snapshot_rows(const struct node *n)
     return snapshot_receive_is_whole(n) || snapshot_receive_has_part(n);
 }
 
-/* The staged rows belong to a snapshot that was dropped. */
+/* Returns true if the disk has staged rows of a snapshot that was dropped. */
 static bool has_leftovers(const struct node *n)
 {
     return n->checkpoint.has_staged && !n->incoming.has_parts;
@@ -111,7 +111,7 @@ bool node_checkpoint_wanted(const struct node *n)
     if (!n->config.keeps_rows || n->checkpoint.under_way || snapshot_receive_is_written(n)) {
         return false;
     }
-    if (has_snapshot_rows(n)) { /* its term has to be durable first */
+    if (has_snapshot_rows(n)) { /* the snapshot's term has to be durable first */
         return view.hard_saved;
     }
     if (has_leftovers(n)) {
@@ -154,7 +154,8 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
     return hand;
 }
 
-/* The buffer of the rows is not kept, because it may be as large as the whole state. */
+/* Frees the finished checkpoint. Its row buffer is not reused, because it may be as large as the
+ * whole state. */
 static void checkpoint_done(struct node *n)
 {
     raft_point_done(&n->checkpoint.hand.mark.at);
@@ -178,7 +179,7 @@ void node_checkpointed(struct node *n)
         c->has_staged = c->hand.rows.count > 0;
     } else if (snapshot_receive_is_written(n)) {
         c->has_staged &= !c->hand.takes_staged;
-        state_rows_done(&c->rows); /* of the state before the snapshot */
+        state_rows_done(&c->rows); /* these belong to the state before the snapshot */
         snapshot_receive_written(n);
     } else {
         c->index = c->hand.mark.at.index;
@@ -193,7 +194,8 @@ void node_checkpoint_failed(struct node *n)
 
     rd_assert(n->checkpoint.under_way);
     n->checkpoint.under_way = false;
-    /* With one checkpoint at a time, a snapshot that has parts is the one to which this part belongs. */
+    /* There is one checkpoint at a time, so if the current snapshot has parts, this part belongs to
+     * it. */
     if (n->checkpoint.hand.is_staged ? n->incoming.has_parts : snapshot_receive_is_written(n)) {
         snapshot_receive_failed(n);
     } else if (!n->checkpoint.hand.is_staged) {

@@ -14,7 +14,7 @@ struct checkpoint {
     raft_index index;    /* the rows on disk are as of this entry; 0: there are none */
 };
 
-/* where to add changed rows; NULL: they are not stored */
+/* Returns the buffer to which changed rows are added, or NULL if this node does not store rows. */
 struct state_rows *checkpoint_rows(struct node *n);
 void checkpoint_turn(struct node *n);
 void checkpoint_free(struct node *n);

@@ -1,6 +1,7 @@
 #include "core/node/internal.h"
 
-/* A low disk keeps its reserve for real batches, and is reported anyway. */
+/* Returns when the next probe is due, or UINT64_MAX. A low disk is not probed, because it keeps its
+ * reserve for real batches and is reported anyway. */
 mono_ms disk_probe_deadline(const struct node *n)
 {
     if (n->config.probe_ms == 0 || n->saving.under_way || n->disk.space.low || n->disk.is_lost ||
@@ -19,15 +20,17 @@ void disk_probe_turn(struct node *n)
     }
 }
 
-/* With a lost log, a leader stays while the other voters cannot write without it. No successor could
- * be elected then, and this leader still serves reads, and so backups. */
+/* Returns true if the loss of the log should count as a stalled disk. A leader is exempt while the
+ * other voters cannot write without it, because no successor could be elected, and it still serves
+ * reads, and so backups. */
 static bool gives_way_for_loss(const struct node *n, const struct raft_view *view)
 {
     return n->disk.is_lost && (view->state != RAFT_LEADER || !node_is_unwritable(n, n->now));
 }
 
-/* A leader does not give way for a probe alone. If the disks of all members hang, as on shared
- * storage, no successor could be elected, and this leader can still renew leases. */
+/* Passes changes of the stall to the core. A leader ignores a stall of only a probe: if the disks
+ * of all members hang, as on shared storage, no successor could be elected, and this leader can
+ * still renew leases. */
 void disk_probe_tell_stall(struct node *n)
 {
     const struct raft_view view = view_of(n);

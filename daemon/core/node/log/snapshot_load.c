@@ -8,7 +8,7 @@
 #include "core/node/internal.h"
 #include "core/state/stream.h"
 
-enum { SHED_KEYS = 16384 }; /* in one turn: a few milliseconds */
+enum { SHED_KEYS = 16384 }; /* keys freed in one turn, which takes a few milliseconds */
 
 bool node_has_keys(const struct node *n)
 {
@@ -21,7 +21,8 @@ void snapshot_load_begin(struct node *n, const struct node_mark *mark)
     n->load.due = n->now;
 }
 
-/* Turns free keys faster than pieces bring them, so a second state is still small. */
+/* Frees a large state gradually. If another is still being freed, this one is freed at once: turns
+ * free keys faster than snapshot pieces bring them, so it is still small. */
 void snapshot_load_discard(struct node *n, struct state *state)
 {
     if (n->load.unneeded || !state || state_shed(state, SHED_KEYS)) {
@@ -44,7 +45,8 @@ static void wait_for_source(struct node *n)
     n->load.due = n->now + n->config.raft.heartbeat_ms;
 }
 
-/* The next start reads the same rows, and says what to do if they are still damaged. */
+/* Stops the process because the stored snapshot cannot be read back. The next start reads the same
+ * rows, and says what to do if they are still damaged. */
 static void fail(struct node *n)
 {
     char why[NODE_FATAL_SIZE];

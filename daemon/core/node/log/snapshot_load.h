@@ -6,23 +6,27 @@
 #include "core/node/node.h"
 
 struct snapshot_load {
-    const struct node_mark *mark; /* of the rows to load; NULL: there are none */
-    void *reader;                 /* of the node's source; NULL: not open */
+    const struct node_mark *mark; /* identifies the rows to load; NULL if there are none */
+    void *reader;                 /* opened at the node's source; NULL if not open */
     struct state *state;          /* the rows that were read so far */
     bool is_complete;
-    mono_ms due;            /* of the next step; UINT64_MAX: the disk's answer brings a turn */
+    /* time of the next step; UINT64_MAX while it waits for the disk, whose answer causes a turn */
+    mono_ms due;
     struct state *unneeded; /* a state that is being freed */
 };
 
 void snapshot_load_begin(struct node *n,
-                         const struct node_mark *mark); /* borrows it until the end */
+                         /* Starts to load the stored snapshot. Borrows `mark` until the end. */
+                         const struct node_mark *mark);
 void snapshot_load_turn(struct node *n);
-/* Returns the new state and ends the work, or NULL if that state is not complete. */
+/* Returns the loaded state, which the caller then owns, and ends the load. Returns NULL if the
+ * state is not complete yet. */
 struct state *snapshot_load_take(struct node *n);
 /* Frees a state, over the next turns if it is large. NULL is allowed. */
 void snapshot_load_discard(struct node *n, struct state *state);
 mono_ms snapshot_load_deadline(const struct node *n);
-void snapshot_load_close(struct node *n); /* for good: the source is about to be freed */
+/* Abandons the load for good, because the source is about to be freed. */
+void snapshot_load_close(struct node *n);
 void snapshot_load_free(struct node *n);
 
 #endif

@@ -14,7 +14,7 @@
 #include "core/state/stream.h"
 
 enum {
-    ROW_COST = 96, /* bytes that a row needs on its way to disk, besides its own */
+    ROW_COST = 96, /* overhead in bytes of a row on its way to disk */
     SUMMARY_BYTES = 1 << 20,
 };
 
@@ -66,7 +66,8 @@ static int take_row(void *arg, const void *key, size_t key_size, const void *val
     return code;
 }
 
-/* Check it before it is stored: a damaged membership would stop the node at each start. */
+/* Returns true if the snapshot's membership can be decoded. This is checked before it is stored,
+ * because a damaged membership would stop the node at each start. */
 static bool is_membership(const struct stream_head *head)
 {
     struct raft_membership *m = mem_zalloc(sizeof *m);
@@ -112,7 +113,8 @@ static int take_head(struct node *n, const struct blob *data)
     return 0;
 }
 
-/* The history may have several 100,000 changes, so each turn reads only a part of it. */
+/* Reads the next part of the sender's history. Each turn reads only a part, because the history may
+ * have several 100,000 changes. */
 static void continue_history(struct node *n)
 {
     struct snapshot_receive *in = &n->incoming;
@@ -124,7 +126,8 @@ static void continue_history(struct node *n)
     }
 }
 
-/* The snapshot is valid without it. */
+/* Starts to read the sender's history into the new state. The snapshot is valid even if that
+ * fails. */
 static void take_history(struct node *n)
 {
     struct snapshot_receive *in = &n->incoming;
@@ -162,7 +165,8 @@ static int take_piece(struct node *n, const struct node_piece *p)
     return code;
 }
 
-/* A piece before this one is missing. If there is no space, the leader sends it again. */
+/* Keeps a piece that arrived before an earlier one. If there is no space for it, the leader sends
+ * it again. */
 static void hold_piece(struct snapshot_receive *in, const struct node_piece *p)
 {
     for (uint32_t i = 0; i < in->held_count; i++) {
@@ -176,7 +180,8 @@ static void hold_piece(struct snapshot_receive *in, const struct node_piece *p)
     }
 }
 
-/* The next piece, if it is held; takes its reference. */
+/* Moves the next piece, with its reference, from the held ones to `out`. Returns false if it is not
+ * held. */
 static bool held_next(struct snapshot_receive *in, struct node_piece *out)
 {
     for (uint32_t i = 0; i < in->held_count; i++) {
@@ -234,8 +239,8 @@ static void remember(struct snapshot_receive *in, const struct raft_msg *m)
     in->last.entries_count = 0;
 }
 
-/* Two attempts for one snapshot have the same rows, but their histories may end at different
- * places. */
+/* Returns true if the piece belongs to another attempt to send the same snapshot. Two attempts have
+ * the same rows, but their histories may end at different places. */
 static bool is_of_another_attempt(const struct snapshot_receive *in, const struct node_piece *p)
 {
     return in->phase == NODE_INCOMING_RECEIVING && p->offset < in->received &&
@@ -252,10 +257,10 @@ void snapshot_receive_take(struct node *n, const struct raft_msg *m)
         snapshot_receive_drop(n);
     }
     if (!is_of(in, m)) {
-        /* its sender has given it up */
+        /* the sender has given up that older snapshot */
         bool is_older = is_from(in, m) && m->index < in->last.index;
         if (is_older || snapshot_receive_is_written(n)) {
-            return; /* its sender will ask again */
+            return; /* the sender will ask again */
         }
         snapshot_receive_drop(n);
         in->phase = NODE_INCOMING_RECEIVING;
@@ -266,8 +271,8 @@ void snapshot_receive_take(struct node *n, const struct raft_msg *m)
     } else if (in->phase == NODE_INCOMING_RECEIVING && m->offset > in->received) {
         hold_piece(in, &piece);
     }
-    /* The sender stops at the end of its window. Any answer would move that window, or make the sender
-     * repeat a piece. */
+    /* Withhold the answer so that the sender stops at the end of its window. Any answer would move
+     * that window, or make the sender repeat a piece. */
     if (code == 0 && snapshot_receive_has_part(n)) {
         in->owes_answer = true;
         return;
@@ -306,7 +311,8 @@ mono_ms snapshot_receive_deadline(const struct node *n)
     return can_answer(n) || n->incoming.taking ? n->now : UINT64_MAX;
 }
 
-/* Drop it if the log has reached its index meanwhile, or if there is a new term. */
+/* Sends a withheld answer once the disk has caught up. Drops the snapshot if the log has reached
+ * its index meanwhile, or if there is a new term. */
 void snapshot_receive_turn(struct node *n)
 {
     struct snapshot_receive *in = &n->incoming;
@@ -340,7 +346,7 @@ void snapshot_receive_checkpoint(struct node *n, struct node_checkpoint *checkpo
     checkpoint->level = in->audit ? audit_level(in->audit) : state_level(in->state);
     if (in->state && !in->taking) {
         saved_for_checkpoint(in->state, &checkpoint->summary);
-    } else { /* the sender's history begins with its summary, and any beginning of it can be used */
+    } else { /* the sender's history begins with its summary, and any prefix of it can be used */
         buf_put(&checkpoint->summary, in->history.data, min_u64(in->history.size, SUMMARY_BYTES));
     }
     checkpoint->mark = in->mark; /* the reference stays here */
@@ -385,7 +391,7 @@ raft_index snapshot_receive_install(struct node *n)
     return index;
 }
 
-/* It did not fit. This node's own data is unchanged. */
+/* Rejects the snapshot, which did not fit on the disk. This node's own data is unchanged. */
 void snapshot_receive_failed(struct node *n)
 {
     n->incoming.phase = NODE_INCOMING_RECEIVING;

@@ -5,12 +5,12 @@
 
 #include "core/node/node.h"
 
-enum { NODE_PIECES_MAX = 8 }; /* of one snapshot, sent and not acknowledged */
+enum { NODE_PIECES_MAX = 8 }; /* the most unacknowledged pieces of one snapshot */
 
 struct node_piece {
     uint64_t offset;
     bool done;
-    uint64_t seq;      /* sender: of the last message with this piece */
+    uint64_t seq;      /* on the sender: seq of the last message with this piece */
     struct blob *data; /* one reference */
 };
 
@@ -19,7 +19,7 @@ struct node_outgoing { /* the snapshot for one member */
     bool begun;
     bool all_sent;
     void *snapshot;     /* opened at the source; NULL: all rows were read */
-    struct buf history; /* follows the rows */
+    struct buf history; /* the history of key changes, which is sent after the rows */
     size_t history_sent;
     struct node_mark mark;
     struct blob *head;    /* the first piece. Sent again, it asks the receiver how much it has */
@@ -30,14 +30,16 @@ struct node_outgoing { /* the snapshot for one member */
     struct node_piece pieces[NODE_PIECES_MAX]; /* sent and not acknowledged */
     uint32_t count;
     mono_ms began, moved; /* start, and last progress */
-    /* messages to the receiver may be lost: wait for its answer first; 0: it has answered */
+    /* since when messages may be lost, so that sending waits for an answer; 0 once the receiver has
+     * answered */
     mono_ms lost_at;
-    mono_ms heard;       /* last answer or question */
+    mono_ms heard;       /* time of the last answer or probe */
     mono_ms patience_ms; /* without an answer for this time, ask again */
     mono_ms again_at;    /* not begun: no attempt before this time */
     uint32_t failures;   /* each one doubles the time until the next attempt */
-    bool is_receiving;   /* its process was sent a snapshot, and has not installed or refused it */
-    uint32_t deaths;     /* how many of its processes have died in that state */
+    /* the receiver's process was sent a snapshot, and has not installed or refused it */
+    bool is_receiving;
+    uint32_t deaths; /* how many of the receiver's processes have died in that state */
 };
 
 struct snapshot_send {
@@ -49,12 +51,15 @@ struct snapshot_send {
 void snapshot_send_turn(struct node *n);
 void snapshot_send_answered(struct node *n, const struct raft_msg *m);
 void snapshot_send_lost(struct node *n, raft_id peer);
-/* A member has a new process. `last` is the last hello of its previous one. */
+/* Ends the transfer to a member that has restarted, and backs off if it keeps dying. `last` is the
+ * last hello of its previous process. */
 void snapshot_send_restarted(struct node *n, const struct peer_hello *last);
-/* entries after this one are needed by receivers of snapshots */
+/* Returns the index after which the receivers of snapshots need the log's entries, or UINT64_MAX if
+ * no snapshot is being sent. */
 raft_index snapshot_send_needed(const struct node *n);
 mono_ms snapshot_send_deadline(const struct node *n);
-void snapshot_send_stop(struct node *n); /* ends all transfers */
-void snapshot_send_free(struct node *n); /* after that */
+void snapshot_send_stop(struct node *n); /* Ends all snapshot transfers. */
+/* Frees the list of transfers. Call snapshot_send_stop() first. */
+void snapshot_send_free(struct node *n);
 
 #endif

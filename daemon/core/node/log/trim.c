@@ -1,11 +1,12 @@
-/* How many applied entries stay in the log. They are counted in segments. The oldest segment is
- * dropped when the others are enough. */
+/* Decides how many applied entries stay in the log. They are counted in segments, and the oldest
+ * segment is trimmed when the others hold enough entries. */
 #include "base/minmax.h"
 #include "core/node/internal.h"
 
 enum {
-    KEEP_SEGMENTS = 32, /* of the entries to keep: more segments cut more precisely */
-    ENTRY_BYTES = 64,   /* about the size of an entry on disk without its payload */
+    /* segments into which the kept entries are divided; more would trim more precisely */
+    KEEP_SEGMENTS = 32,
+    ENTRY_BYTES = 64, /* about the size of an entry on disk without its payload */
 };
 
 static struct node_segment *segment_at(struct trim *t, uint32_t number)
@@ -86,7 +87,7 @@ bool node_log_is_long(const struct node *n)
            (n->disk.log_limit && n->disk.log_used > n->disk.log_limit / 2);
 }
 
-/* The last entry that may be deleted. */
+/* Returns the index of the last entry that may be trimmed. */
 static raft_index limit(const struct node *n)
 {
     raft_index needed = raft_needed(n->raft);
@@ -96,7 +97,8 @@ static raft_index limit(const struct node *n)
     return needed < n->checkpoint.index && !node_log_is_long(n) ? needed : n->checkpoint.index;
 }
 
-/* A member that restarts should find its next entries, because a snapshot ends its history. */
+/* Returns true if the oldest segment is kept for a member that still lacks it. A member that
+ * restarts should find its next entries, because a snapshot ends its history. */
 static bool waits_for_member(const struct node *n, const struct node_segment *oldest)
 {
     const struct raft_membership *m = raft_membership(n->raft);
@@ -114,8 +116,8 @@ static bool waits_for_member(const struct node *n, const struct node_segment *ol
     return false;
 }
 
-/* Are the other segments enough? On a low disk they always are, because deleted entries free
- * pages for new ones. */
+/* Returns true if the oldest segment can be trimmed because the others hold enough. On a low disk
+ * they always do, because deleted entries free pages for new ones. */
 static bool is_spare(const struct node *n, const struct node_segment *oldest)
 {
     const struct trim *t = &n->trim;

@@ -1,4 +1,4 @@
-/* trim.h - how many applied entries stay in the log, for followers that lag. */
+/* trim.h - decides how many applied entries stay in the log for followers that lag. */
 #ifndef RAFTD_CORE_NODE_LOG_TRIM_H
 #define RAFTD_CORE_NODE_LOG_TRIM_H
 
@@ -14,14 +14,16 @@ struct node_segment { /* consecutive applied entries */
 struct trim {
     struct node_segment *segments; /* a ring, oldest first */
     uint32_t head, count, capacity;
-    uint64_t entries, bytes; /* of all segments */
+    uint64_t entries, bytes; /* the totals of all segments */
     raft_index damaged;      /* see node_drop_damaged(); 0: none */
 };
 
-void trim_count(struct node *n, const struct raft_entry *e); /* the entry was applied */
-/* entries after this one were not applied */
+/* Counts an applied entry toward the size of the log. */
+void trim_count(struct node *n, const struct raft_entry *e);
+/* Stops counting the entries after `index`, because they were not applied. */
 void trim_forget_after(struct node *n, raft_index index);
-void trim_forget(struct node *n); /* a snapshot replaced the log */
+/* Resets the count of applied entries, because a snapshot has replaced the log. */
+void trim_forget(struct node *n);
 void trim_turn(struct node *n);
 void trim_free(struct node *n);
 

@@ -4,10 +4,10 @@
 #include "core/state/walk.h"
 
 enum {
-    RESERVE_SHARE = 8, /* of the quota */
+    RESERVE_SHARE = 8, /* the reserve is the quota divided by this */
     RESERVE_MIN = 64 * 1024,
-    FULL_SHARE = 100,                /* it is full if less than this share is free, */
-    FULL_BYTES = 3 * STATE_KEY_COST, /* or less than a small key with its lease needs */
+    FULL_SHARE = 100,                /* the quota is full if less than 1/FULL_SHARE of it is free */
+    FULL_BYTES = 3 * STATE_KEY_COST, /* or if less is free than a small key with its lease needs */
 };
 
 static enum state_growth growth_of(const void *txn, size_t size)
@@ -17,8 +17,9 @@ static enum state_growth growth_of(const void *txn, size_t size)
     return state_txn_survey(txn, size, &survey) ? STATE_GROWS_BY_KEY : survey.growth;
 }
 
-/* The less surely a write belongs to a fail-over, the less of the reserve it may use. Marks have no
- * limit, because a lease has only a few. */
+/* Returns the size limit for a write of this kind. The less surely a write belongs to a failover,
+ * the less of the reserve it may use. Internal flags have no limit, because a lease has only a
+ * few. */
 static uint64_t limit_of(uint64_t quota, enum state_growth growth)
 {
     static const uint8_t quarters[] = {[STATE_GROWS_BY_CONTESTANT] = 4,

@@ -23,7 +23,7 @@ void node_read(struct node *n, uint64_t token, mono_ms deadline)
         (struct node_read_slot){.token = token, .deadline = deadline, .state = NODE_READ_NEW};
 }
 
-/* One question to the core for all reads that need one. */
+/* Sends the core one read-index request for all reads that need an index. */
 void reads_ask(struct node *n)
 {
     bool wanted = false;
@@ -34,8 +34,8 @@ void reads_ask(struct node *n)
     n->reads.term = view.term;
     for (uint32_t i = 0; i < n->reads.count; i++) {
         struct node_read_slot *s = &n->reads.slots[i];
-        /* A committed index is not lost. A node that applies slowly would never reach a newer
-         * one. */
+        /* Keep a committed index: it cannot be lost, and a node that applies slowly would never
+         * reach a newer one. */
         if (s->state == NODE_READ_READY && s->index <= view.commit && n->now >= s->retry_at) {
             s->retry_at = UINT64_MAX;
         }

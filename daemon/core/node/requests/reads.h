@@ -1,5 +1,5 @@
-/* reads.h - clients' linearizable reads. All reads of a turn share one question to the core.
- * Each is served when the state has reached the answer's index. */
+/* reads.h - clients' linearizable reads. All reads of a turn share one read-index request to the
+ * core. Each read is served when the state has reached that index. */
 #ifndef RAFTD_CORE_NODE_REQUESTS_READS_H
 #define RAFTD_CORE_NODE_REQUESTS_READS_H
 
@@ -13,7 +13,7 @@ struct node_read_slot {
     uint64_t token;
     mono_ms deadline;
     enum node_read_state state;
-    uint64_t round;   /* ASKED: token of the question to the core */
+    uint64_t round;   /* ASKED: token of the request to the core */
     mono_ms retry_at; /* when to ask again */
     raft_index index; /* READY: serve it when this entry is applied */
 };
@@ -23,7 +23,7 @@ struct reads {
     uint32_t count, capacity;
     uint64_t round;
     mono_ms alarm;
-    raft_id leader; /* the leader of the last question, and its term */
+    raft_id leader; /* the leader of the last request, and its term */
     raft_term term;
 };
 

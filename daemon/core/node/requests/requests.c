@@ -7,7 +7,8 @@ const char requests_not_written[] = "the write was not applied";
 const char requests_not_read[] =
     "nothing was read or changed; get and list with --stale read this node's own state";
 
-/* A leader dials an invited node within this time. Later, a client had better ask another node. */
+/* Returns true if this node is joining and has just started, so that a leader should dial it soon.
+ * Later, a client had better ask another node. */
 static bool expects_call(const struct node *n)
 {
     return node_awaits_entries(n) && n->now < n->started + PEER_SLOW_CALL_MS;

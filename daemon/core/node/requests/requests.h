@@ -6,14 +6,17 @@
 
 struct node;
 
-extern const char requests_not_written[], requests_not_read[]; /* consequences */
+/* texts for the `consequence` arguments below */
+extern const char requests_not_written[], requests_not_read[];
 
-/* Is this node in a cluster? If not, this function refuses the request. */
+/* Returns true if this node accepts requests, because it is in a cluster or about to join one.
+ * Otherwise refuses the request and returns false. */
 bool requests_are_taken(struct node *n, uint64_t token);
-/* Refuse a request that no leader took: no_quorum or no_leader, with the number of voters.
- * `consequence`: what that means for the request. */
+/* Refuses a request that no leader took, with no_quorum or no_leader and the number of voters.
+ * `consequence` says what that means for the request. */
 void requests_refuse(struct node *n, uint64_t token, const char *consequence);
-/* A question to the leader has reached its deadline: the same, or a time-out if there is a leader. */
+/* Refuses a request to the leader that has reached its deadline: with a timeout if a leader is
+ * known, or else like requests_refuse(). */
 void requests_time_out(struct node *n, uint64_t token, const char *consequence);
 
 #endif

@@ -15,14 +15,14 @@ struct node_write_slot { /* a client's write, until it is answered or cancelled 
     uint64_t seq;
     struct blob *txn;
     struct state_answer *found; /* NULL: the client wants only the result */
-    uint32_t deleted;           /* by the earlier parts of the request */
-    bool revokes;               /* a revocation of node_transact(): it goes before other writes */
+    uint32_t deleted;           /* keys deleted by the earlier parts of the request */
+    bool revokes; /* it revokes a lease through node_transact(), so it goes before other writes */
     mono_ms began, deadline;
     raft_id sent_to; /* the leader that got it last; 0: none yet, or it refused */
     raft_term sent_term;
     bool is_forwarded; /* counted in forwarded_bytes */
     mono_ms resend_at; /* when to send it again */
-    uint32_t handed;   /* attempts without a known result; 0: it was certainly not applied */
+    uint32_t handed;   /* attempts without a known result; with 0 it was certainly not applied */
 };
 
 struct writes {
@@ -33,10 +33,10 @@ struct writes {
     uint32_t revocations; /* open writes with `revokes` */
     bool has_new_txn;     /* node_transact() left a write for writes_turn() */
     uint64_t held_bytes;
-    uint64_t forwarded_bytes; /* writes on their way to the leader */
-    bool forwards_wait;       /* more writes wait until some of them are answered */
+    uint64_t forwarded_bytes; /* bytes of the writes on their way to the leader */
+    bool forwards_wait;       /* further writes wait until some forwarded ones are answered */
     mono_ms alarm;            /* no write needs a turn before this time; UINT64_MAX: none does */
-    struct {                  /* what the open writes were last sent to */
+    struct {                  /* the leader to which the open writes were last sent */
         raft_id leader;
         raft_term term;
         raft_index session; /* of this node at that time; 0: it was not a member */
@@ -47,19 +47,25 @@ struct writes {
 void writes_init(struct node *n);
 void writes_free(struct node *n);
 void writes_turn(struct node *n);
-/* The open write that the entry at this index has, or NULL. */
+/* Returns this node's open write that the entry at `index`, with request id `id`, contains, or
+ * NULL. */
 struct node_write_slot *writes_find(struct node *n, raft_index index, const struct request_id *id);
-/* The write was applied. `quota`: the one of its entry; 0: not known. */
+/* Answers a write that was applied, or submits its next part. `quota` is the quota of its entry, or
+ * 0 if unknown. */
 void writes_complete(struct node *n, struct node_write_slot *w, const struct state_result *result,
                      uint64_t quota);
 void writes_on_reply(struct node *n, raft_id from, const struct peer_forward_reply *reply);
 void writes_lost(struct node *n, raft_id peer);
-void writes_link_up(struct node *n); /* a link is up: the leader may be reachable now */
+/* Schedules a retry of the open writes, because a link is up and the leader may be reachable
+ * now. */
+void writes_link_up(struct node *n);
 bool writes_cancel(struct node *n, uint64_t token);
-/* a snapshot replaced the state; it is as of this entry */
+/* Completes the open writes that are included in a snapshot, which has replaced the state as of
+ * `index`. */
 void writes_installed(struct node *n, raft_index index);
-/* This node was removed. `applied`: its state includes the removal, so open writes were not
- * applied and never will be. Else this is certain only for writes that no leader got. */
+/* Refuses open writes because this node was removed. If `applied`, its state includes the removal,
+ * so no open write was or will be applied. Otherwise that is certain only for writes that no leader
+ * got. */
 void writes_removed(struct node *n, bool applied);
 mono_ms writes_deadline(const struct node *n);
 
