@@ -77,8 +77,9 @@ void admin_reply_done(struct admin_reply *r)
 
 /* ---- Requests ---- */
 
-/* 0; -RD_EPROTOCOL: text that is not UTF-8, or a payload without has_value; -RD_ETOO_LARGE: the
- * `text` of the refused request says which field. */
+/* Validates a request. Returns 0, -RD_EPROTOCOL for text that is not UTF-8 or a payload without
+ * has_value, or -RD_ETOO_LARGE if a field exceeds its limit. In that case `refused->text` names the
+ * field. */
 static int request_check(const Raftd__Admin__Request *m, size_t value_size,
                          struct admin_request *refused)
 {
@@ -162,7 +163,8 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
         m->after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
         m->after = r->after;
     }
-    /* A raftd that does not know `linger_ms` must not learn of the group. */
+    /* An older raftd that does not know `linger_ms` must not see the control group, so the group is
+     * sent in another field. */
     if (r->linger_ms) {
         m->lingering_cgroup = blob_view(r->cgroup);
     } else {
@@ -221,8 +223,8 @@ int admin_request_decode(const struct frame *f, struct admin_request *out)
 
 /* ---- Replies ---- */
 
-/* The text in a form that may be sent. It is borrowed from `message` if that is valid, otherwise
- * from `memory`, which the caller frees. */
+/* Returns the message as valid UTF-8 of at most ADMIN_MESSAGE_MAX bytes. The result borrows from
+ * `message` if that needs no repair, and otherwise from `*memory`, which the caller frees. */
 static ProtobufCBinaryData message_view(const char *message, char **memory)
 {
     ProtobufCBinaryData whole = field_view(message, strlen(message));

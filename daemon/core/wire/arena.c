@@ -18,7 +18,8 @@ size_t arena_cap(size_t envelope_size)
     return CAP_FLOOR + CAP_FACTOR * envelope_size;
 }
 
-/* Adds a chunk of at least `size` bytes. False: that would exceed the budget. */
+/* Adds a chunk of at least `size` bytes to the arena. Returns false if that would exceed its
+ * budget. */
 static bool arena_grow(struct arena *a, size_t size)
 {
     size_t want = max_u64(size, ARENA_CHUNK);

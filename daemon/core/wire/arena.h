@@ -1,11 +1,11 @@
-/* arena.h - memory for one unpacked envelope: allocations up to a cap, freed all at once.
+/* arena.h - a bounded allocator for unpacking one protobuf envelope. All memory is freed at once.
  *
- * protobuf-c has no limit for unpacking, and two bytes of input can become a whole submessage.
- * The cap is 64 KiB + 16 times the size of the envelope, at most 8 MiB. Above it an allocation
- * returns NULL and unpacking fails. Most envelopes fit the first block. It is part of the arena,
- * so it is on the caller's stack.
+ * protobuf-c does not limit the memory for unpacking, and two bytes of input can become a whole
+ * submessage. The arena's cap is 64 KiB plus 16 times the size of the envelope, and at most 8 MiB.
+ * Above the cap, an allocation returns NULL and unpacking fails. Most envelopes fit into the first
+ * block, which is part of the struct and therefore on the caller's stack.
  *
- * For the files of this directory only. Threads: one arena, one thread. */
+ * For the files of this directory only. Threads: one thread for each arena. */
 #ifndef RAFTD_CORE_WIRE_ARENA_H
 #define RAFTD_CORE_WIRE_ARENA_H
 
@@ -21,7 +21,7 @@ enum { ARENA_ALIGN = 16, ARENA_FIRST = 8 * 1024, ARENA_CHUNK = 64 * 1024 };
 struct arena_chunk;
 
 struct arena {
-    ProtobufCAllocator allocator; /* it points to the arena, so an arena must not move */
+    ProtobufCAllocator allocator; /* points to the arena, so an arena must not be moved */
     uint8_t *at;
     size_t left;   /* bytes free at `at` */
     size_t budget; /* bytes that may still be allocated on the heap */
@@ -29,14 +29,14 @@ struct arena {
     alignas(ARENA_ALIGN) uint8_t first[ARENA_FIRST];
 };
 
-/* The cap for unpacking an envelope of this size. */
+/* Returns how many bytes may be allocated to unpack an envelope of this size. */
 size_t arena_cap(size_t envelope_size);
 
 void arena_init(struct arena *a, size_t cap);
 void arena_done(struct arena *a); /* frees everything that was unpacked */
 
-/* Unpacks the frame's envelope. The message is valid until arena_done(). NULL: malformed, or
- * above the cap. */
+/* Unpacks the frame's protobuf envelope into the arena. The message is valid until arena_done().
+ * Returns NULL if the envelope is malformed or needs more memory than the cap. */
 void *arena_unpack(struct arena *a, const ProtobufCMessageDescriptor *descriptor,
                    const struct frame *frame);
 

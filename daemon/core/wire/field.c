@@ -76,7 +76,8 @@ struct blob *field_copy_blob(const uint8_t *data, size_t size)
     return size > 0 ? blob_copy(data, size) : NULL;
 }
 
-/* Bytes at the end that begin a character whose rest was cut off; 0: none. */
+/* Returns the length of the incomplete UTF-8 character at the end of the text, or 0 if there is
+ * none. */
 static size_t broken_tail(const char *text, size_t size)
 {
     for (size_t back = 1; back <= 3 && back <= size; back++) {

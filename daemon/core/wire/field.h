@@ -1,5 +1,5 @@
-/* field.h - helpers for both codecs: text, ids, error numbers, packing. For the files of this
- * directory only. Threads: any. */
+/* field.h - helpers that the admin and peer codecs share, for text, UUIDs, error numbers and
+ * packing. For the files of this directory only. Threads: any. */
 #ifndef RAFTD_CORE_WIRE_FIELD_H
 #define RAFTD_CORE_WIRE_FIELD_H
 
@@ -12,39 +12,47 @@
 #include "base/mem.h"
 #include "base/uuid.h"
 
-/* For terms, indexes and the like: sums of two cannot overflow. */
+/* The upper limit of terms, indexes and similar numbers, so that the sum of two cannot overflow. */
 #define FIELD_NUMBER_MAX ((uint64_t)INT64_MAX)
 
-/* Borrowed bytes in protobuf-c's type. The library only reads them. */
+/* Wraps the bytes in protobuf-c's type without copying them. The library only reads them. */
 ProtobufCBinaryData field_view(const void *data, size_t size);
-/* The string in an array of `size` bytes, without its NUL (a missing NUL is asserted). Borrowed. */
+/* Wraps the string in an array of `size` bytes as a protobuf field, without its NUL and without
+ * copying it. Asserts that the array has a NUL. */
 ProtobufCBinaryData field_text(const char *text, size_t size);
-/* The 16 bytes, or no bytes if it is not set. Borrowed. */
+/* Wraps the 16 bytes of the UUID as a protobuf field without copying them. The field is empty if
+ * the UUID is not set. */
 ProtobufCBinaryData field_uuid(const struct uuid *u);
 
-/* Is it UTF-8 without NUL? */
+/* Returns true if the bytes are UTF-8 and contain no NUL. */
 bool field_is_text(const ProtobufCBinaryData *b);
-/* Is it UTF-8 without NUL, and does it fit an array of that size with a NUL? */
+/* Returns true if the bytes are UTF-8 without NUL, and fit into an array of `array_size` bytes
+ * together with a terminating NUL. */
 bool field_text_fits(const ProtobufCBinaryData *b, size_t array_size);
-/* Has it no bytes (not set), or 16 that are not all zero? */
+/* Returns true if the field is a valid UUID: either empty (not set), or 16 bytes that are not all
+ * zero. */
 bool field_is_uuid(const ProtobufCBinaryData *b);
+/* Returns true if `v` is at most FIELD_NUMBER_MAX. */
 bool field_is_number(uint64_t v);
 
-/* Copies text that fits (checked before) into an array, and adds the NUL. */
+/* Copies the text into `out` and adds a NUL. The caller has checked that it fits. */
 void field_copy_text(const ProtobufCBinaryData *b, char *out);
 struct uuid field_copy_uuid(const ProtobufCBinaryData *b);
-/* The caller gets one reference. NULL if there are no bytes. */
+/* Copies the bytes into a new blob, of which the caller gets one reference. Returns NULL if `size`
+ * is 0. */
 struct blob *field_copy_blob(const uint8_t *data, size_t size);
 
-/* Repairs text in place, because text that was cut in the middle of a character must not cost
- * the connection. Returns the new size, at most `size_max`. An incomplete character at the end
- * is removed. If the rest is still not UTF-8, each byte above 0x7f becomes '?'. */
+/* Makes the text valid UTF-8 in place, and returns its new size, which is at most `size_max`.
+ * Otherwise text that was truncated inside a character would make the receiver close the
+ * connection. An incomplete character at the end is removed. If the rest is still not UTF-8, each
+ * byte above 0x7f becomes '?'. */
 size_t field_mend_text(char *text, size_t size, size_t size_max);
 
-/* The text of an array, repaired in place. Borrowed. */
+/* Repairs the string in the array with field_mend_text(), and wraps it as a protobuf field without
+ * copying it. */
 ProtobufCBinaryData field_mended(char *text, size_t array_size);
 
-/* Is it 0, or a number from base/err.h? */
+/* Returns true if the number is 0 or an error number from base/err.h. */
 bool field_is_code(uint32_t number);
 
 /* Appends the head and the envelope of a frame, and reserves `payload_size` bytes after them.

@@ -8,10 +8,10 @@
 
 enum { LENGTH_SIZE = 4, VERSION_AT = 4, HEADER_AT = 6 };
 
-/* CRC-7 (x^7 + x^3 + 1, as in MMC) of the head without its flags. */
+/* Returns the CRC-7 (x^7 + x^3 + 1, as in MMC) of a frame's head, without its flags byte. */
 static uint8_t head_crc(const uint8_t *head)
 {
-    enum { POLYNOMIAL = 0x09 << 1 }; /* the register has the upper seven bits */
+    enum { POLYNOMIAL = 0x09 << 1 }; /* the CRC is kept in the upper seven bits */
     uint8_t crc = 0;
 
     for (size_t i = 0; i < FRAME_HEAD; i++) {
@@ -55,7 +55,8 @@ int frame_parse(const uint8_t *data, size_t size, size_t frame_max, struct frame
         }
         whole = (size_t)total;
     }
-    /* Refuse at the first wrong byte, without waiting for more bytes of a stranger. */
+    /* Refuse at the first wrong byte, so that we do not wait for more from a client of another
+     * protocol. */
     if (size > VERSION_AT && data[VERSION_AT] != FRAME_VERSION) {
         return -RD_EPROTOCOL;
     }

@@ -41,22 +41,23 @@ struct frame {
     size_t total; /* size of the whole frame */
 };
 
-/* Looks for a frame at the start of `data`.
- *   1  found
- *   0  not complete; *need (may be NULL) gets the size of the whole frame, 0 if it is not known yet
- *   -RD_ETOO_LARGE  longer than frame_max (found as soon as the length is there)
- *   -RD_EPROTOCOL   version, flags or lengths are invalid
- *   -RD_ECORRUPT    the head has a check, and was changed */
+/* Parses the frame at the start of `data` into `out`. Returns:
+ * - 1 if the frame is complete.
+ * - 0 if it is incomplete. `*need` gets the size of the whole frame, or 0 if that is not known yet.
+ *   `need` may be NULL.
+ * - -RD_ETOO_LARGE if it is longer than `frame_max`, as soon as the length has arrived.
+ * - -RD_EPROTOCOL if the version, the flags or the lengths are invalid.
+ * - -RD_ECORRUPT if the head has a checksum that does not match. */
 int frame_parse(const uint8_t *data, size_t size, size_t frame_max, struct frame *out,
                 size_t *need);
 
-/* Reserves the head in `out` and returns its position. Then append the envelope, call
- * frame_header_end(), append the payload, call frame_end(). */
+/* Starts a frame: reserves its head in `out`, and returns its position. The caller then appends the
+ * envelope, calls frame_header_end(), appends the payload, and calls frame_end(). */
 size_t frame_begin(struct buf *out);
 void frame_header_end(struct buf *out, size_t at);
 void frame_end(struct buf *out, size_t at);
 
-/* Adds the check to the head of a whole frame, for peers that know it. */
+/* Adds the CRC-7 to the head of a complete frame. Use it only for peers that support this check. */
 void frame_check_head(uint8_t *frame);
 
 #endif

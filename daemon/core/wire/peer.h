@@ -18,32 +18,33 @@ enum {
     PEER_IS_PART = 1,                               /* see peer_decode() */
 };
 
-/* Appends one frame. The message has to be within the limits that peer_decode() checks
- * (asserted). Only text may be invalid UTF-8, cut in the middle of a character, say: it is
- * repaired. If a hello with bindings does not fit FRAME_HELLO_MAX, it is sent without its member
- * list, because a node with a membership ignores its list. */
+/* Appends the message to `out` as one frame. Asserts that it is within the limits that
+ * peer_decode() checks, except that text with invalid UTF-8, such as a truncated character, is
+ * repaired. If a hello with bindings exceeds FRAME_HELLO_MAX, it is sent without its member list,
+ * because a node that has a membership ignores that list. */
 void peer_encode(const struct peer_msg *msg, struct buf *out);
 
 /* Appends a frame whose payload is a piece of a longer frame. */
 void peer_encode_part(const uint8_t *piece, size_t size, struct buf *out);
 
-/* Returns
- *   0              the caller owns the message (peer_msg_done())
- *   PEER_IS_PART   the payload is the next piece of a longer frame; nothing to free
- *   -RD_ECORRUPT   the checksum is wrong; nothing to free
- *   -RD_EPROTOCOL  a field is invalid; nothing to free
- * The caller decides whether the frame needs a checksum (is_summed).
+/* Decodes and validates a frame from another member. Returns:
+ * - 0 on success. The caller owns the message, and frees it with peer_msg_done().
+ * - PEER_IS_PART if the payload is the next piece of a longer frame.
+ * - -RD_ECORRUPT if the checksum is wrong.
+ * - -RD_EPROTOCOL if a field is invalid.
+ * In the last three cases there is nothing to free. The caller decides whether the frame must have
+ * a checksum (is_summed).
  *
  * Every field is checked: types, counts, ids in 1..2^32-1, sizes, numbers below 2^63, error
- * numbers, text (UTF-8 without NUL). Entries get consecutive indexes after the previous index.
- * Their terms never decrease, and are between the previous term and the message's. The chain of
- * entries is not sent, because the core computes it. The content of a transaction is not checked
- * (see state_txn_decode()).
+ * numbers, and text (UTF-8 without NUL). Entries get consecutive indexes after the previous index.
+ * Their terms never decrease, and lie between the previous term and that of the message. The hash
+ * chain of the entries is not sent, because the core computes it. The content of a transaction is
+ * not checked (see state_txn_decode()).
  *
- * A newer raftd may send values that this one does not know. An unknown error number becomes
- * -RD_EPROTOCOL in a refusal and -RD_EINVALID in a ChangeReply, and its sentence is kept. The
- * hint in the reply to a TimeoutNow may be an unknown reason (enum raft_decline). A refusal has
- * a cluster and an index only with -RD_EREMOVED. */
+ * A newer raftd may send values that this version does not know. An unknown error number becomes
+ * -RD_EPROTOCOL in a refusal and -RD_EINVALID in a ChangeReply, and its message is kept. The hint
+ * in the reply to a TimeoutNow may be an unknown reason (enum raft_decline). A refusal has a
+ * cluster and an index only with -RD_EREMOVED. */
 int peer_decode(const struct frame *frame, struct peer_msg *out);
 
 #endif

@@ -1,5 +1,5 @@
-/* Changes of the membership or of the leader, and the replies. One set of rules serves both
- * directions: what this node refuses from others, it never sends (asserted). */
+/* Encodes and decodes requests to change the membership or the leader, and their replies. The same
+ * checks apply in both directions: this node asserts that it never sends what it would refuse. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/wire/peer_internal.h"
@@ -115,7 +115,7 @@ int peer_change_reply_decode(const Raftd__Peer__ChangeReply *m, const struct fra
     struct peer_change_reply *r = mem_zalloc(sizeof *r);
     COPY_FIELDS(REPLY_FIELDS, r, m);
     r->step = (enum peer_change_step)m->step;
-    /* A newer leader may know more error numbers. Its sentence says what is wrong. */
+    /* A newer leader may send an unknown error number. Its message still says what is wrong. */
     r->code = field_is_code(m->code) ? -(int)m->code : -RD_EINVALID;
     r->role = (enum raft_role)m->role;
     field_copy_text(&m->why, r->why);

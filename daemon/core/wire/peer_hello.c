@@ -1,11 +1,12 @@
-/* The hello: the identity of the sender, and what it knows of the other members. */
+/* Encodes and decodes the hello, which is the first message on a connection. It has the identity of
+ * the sender, and what the sender knows about the other members. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/wire/peer_internal.h"
 
-/* A frame fits the longest hello without bindings, and the longest one without the member list.
- * If both together do not fit, the encoder omits the list, then names of other members, the URL,
- * the settings, the site, and then the last of `found`. Each field has 3 bytes of tag and length. */
+/* Upper bounds for the parts of a hello. The longest hello without bindings fits into a frame, and
+ * so does the longest without the member list. If a hello with both does not fit, omit_next() drops
+ * optional fields. Each field needs 3 bytes for its tag and length. */
 enum {
     HELLO_TLS_MAX = 3 + 2 * (1 + 1) + 2 * (1 + 6) + (1 + 8) + 2 + 8 * PEER_TRUSTS_MAX,
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
@@ -141,7 +142,7 @@ static Raftd__Peer__Tls *tls_pack(struct peer_tls *from, Raftd__Peer__Tls *to)
     return from->mode ? to : NULL;
 }
 
-/* A value of a later release counts as not told. */
+/* Decodes a member's TLS state. A value from a later release is treated as not reported. */
 static void tls_unpack(const Raftd__Peer__Tls *from, struct peer_tls *to)
 {
     if (!from || from->mode == PEER_TLS_UNKNOWN || from->mode >= PEER_TLS_MODES) {
@@ -202,6 +203,7 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_HELLO, &m.base, 0, out));
 }
 
+/* Clears the text. Returns false if it was already empty. */
 static bool omit_text(char *text)
 {
     bool had_one = text[0] != 0;
@@ -210,7 +212,9 @@ static bool omit_text(char *text)
     return had_one;
 }
 
-/* Each sender begins at another member, so that a receiver gets from one what another omits. */
+/* Removes the name of one member from the hello, among those whose `is_linked` matches. Returns
+ * false if there is none left. Each sender starts at a different member, so that a receiver gets
+ * from one sender what another omits. */
 static bool omit_name(struct peer_hello *h, bool is_linked)
 {
     for (uint32_t i = 0; i < h->bindings_count; i++) {
@@ -251,7 +255,9 @@ static bool omit_found(struct peer_hello *h)
     return is_full;
 }
 
-/* A node with bindings is in a cluster, and its list is ignored. */
+/* Shortens a hello that is too long by dropping the least important field that it still has.
+ * Returns false if nothing is left to drop. The member list goes first, because a node with
+ * bindings is in a cluster, and so its list is ignored. */
 static bool omit_next(struct peer_hello *h)
 {
     return omit_text(h->member_list) || omit_name(h, true) || omit_name(h, false) ||

@@ -6,11 +6,12 @@
 #include "core/wire/peer.h"
 #include "peer.pb-c.h"
 
-/* This value of an enum is sent as it is. */
+/* Asserts that a value of our enum equals the protobuf value, so that it can be sent without
+ * conversion. */
 #define SAME(ours, theirs) static_assert((int)(ours) == (int)(theirs), #ours)
 
-/* Copies the fields that a message and its body in the envelope have in common, in either direction.
- * FIELDS(X) has X(name) for each. */
+/* COPY_FIELDS copies the fields that have the same name in our struct and in its protobuf message,
+ * in either direction. FIELDS(X) has X(name) for each of them. */
 #define COPY_FIELD(name) target->name = source->name;
 #define COPY_FIELDS(FIELDS, to, from)                                                              \
     do {                                                                                           \
@@ -19,7 +20,8 @@
         FIELDS(COPY_FIELD)                                                                         \
     } while (0)
 
-/* Begins a frame with this body in its envelope, as field_pack() does. peer_end() ends it. */
+/* Starts a peer frame: appends its head and an envelope with `body`, and reserves `payload_size`
+ * bytes. Returns the position to pass to peer_end() after the payload. */
 static inline size_t peer_begin(Raftd__Peer__Envelope__BodyCase kind, ProtobufCMessage *body,
                                 size_t payload_size, struct buf *out)
 {
@@ -31,15 +33,17 @@ static inline size_t peer_begin(Raftd__Peer__Envelope__BodyCase kind, ProtobufCM
     return field_pack(&e.base, payload_size, out);
 }
 
-/* The numbers are the same on both sides. A number from a newer raftd may be unknown here. */
+/* Converts a disk state from its protobuf value, which has the same number. A value from a newer
+ * raftd becomes PEER_DISK_UNKNOWN. */
 static inline enum peer_disk peer_disk_unpack(Raftd__Peer__Disk disk)
 {
     return (uint32_t)disk < PEER_DISK_COUNT ? (enum peer_disk)disk : PEER_DISK_UNKNOWN;
 }
 
-/* Does what frame_end() does, and sets the checksum. */
+/* Completes the frame that starts at position `at` of `out`, by setting its length and checksum. */
 void peer_end(struct buf *out, size_t at);
-/* 0: the checksum is right, or there is none. Or -RD_ECORRUPT. */
+/* Verifies the checksum of a peer frame. Returns 0 if it is correct or absent, and otherwise
+ * -RD_ECORRUPT. */
 int peer_sum_check(const struct frame *frame, const Raftd__Peer__Envelope *e);
 
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out);
@@ -56,15 +60,21 @@ int peer_leases_decode(const Raftd__Peer__Leases *m, const struct frame *frame,
 void peer_raft_encode(const struct raft_msg *msg, struct buf *out);
 int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, struct peer_msg *out);
 
-/* peer_row.c. The message borrows the names; mem_free() frees it. NULL: there is no row, or it needs
- * more than the bytes in `room`, which it uses up. */
+/* Builds the protobuf message for a member's instance list, and subtracts its size from `*room`.
+ * Returns NULL if `row` is NULL or the message does not fit. The message borrows the names from
+ * `row`; free it with mem_free(). */
 Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room);
-/* Adds the facts for which there is room to that message, which may be NULL. Call it after all rows
- * are encoded, because the placement needs the rows, and only the views need the facts. */
+/* Adds to an encoded instance list, which may be NULL, the facts of those instances that fit into
+ * `*room`. Call it after all lists are encoded, because the choice of the leader needs the lists,
+ * whereas the facts are only displayed. */
 void peer_row_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *room);
-struct blob *peer_row_decode(const Raftd__Peer__Row *m); /* one reference; NULL for NULL */
+/* Decodes a member's instance list into a blob, of which the caller gets one reference. Returns
+ * NULL if `m` is NULL. */
+struct blob *peer_row_decode(const Raftd__Peer__Row *m);
 
-/* peer_problems.c, in the same way. They always fit. NULL: there is nothing to tell. */
+/* Builds the protobuf message for a member's findings, problem start times and service records, and
+ * subtracts its size from `*room`, where it always fits. Returns NULL if there is nothing to send.
+ * Free the message with mem_free(). */
 Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_t *room);
 struct peer_problems peer_problems_decode(const Raftd__Peer__Problems *m);
 

@@ -1,4 +1,5 @@
-/* Keepalives of key leases, and the leader's answers. The items are the payload of the frame. */
+/* Encodes and decodes the keepalives of key leases, and the leader's replies. The items are in the
+ * frame's payload, and not in its envelope. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/wire/peer_internal.h"

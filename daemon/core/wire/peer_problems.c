@@ -1,4 +1,5 @@
-/* The findings, the start times of problems and the records of services that a member sends. */
+/* Encodes and decodes a member's findings, the start times of its problems, and its service
+ * records. */
 #include <string.h>
 
 #include "base/check.h"
@@ -63,7 +64,8 @@ static Raftd__Peer__Service *service_encode(const struct service_status *s,
     return m;
 }
 
-/* Records that do not fit are left out, so that the message keeps room for the members' rows. */
+/* Builds the protobuf message for the service records in `memory`. Records beyond about 8 KiB are
+ * left out, so that the frame keeps space for the members' instance lists. */
 static Raftd__Peer__Services *services_encode(const struct blob *blob,
                                               struct problems_memory *memory)
 {
@@ -130,7 +132,8 @@ Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_
 
 /* ---- Decoding ---- */
 
-/* A finding of a later release, whose code is not known here, is left out. */
+/* Decodes the findings into a blob of struct peer_finding, or returns NULL if there are none. A
+ * finding with a code from a later release is skipped. */
 static struct blob *findings_decode(const Raftd__Peer__Problems *m)
 {
     struct peer_finding findings[PEER_FINDINGS_MAX];
@@ -192,7 +195,8 @@ static void service_decode(const Raftd__Peer__Service *m, struct service_status 
     }
 }
 
-/* A record of a later release, whose state is not known here, is left out. */
+/* Decodes the service records into a blob with a struct sent_services, or returns NULL if the
+ * message is absent or invalid. A record with a state from a later release is skipped. */
 static struct blob *services_decode(const Raftd__Peer__Services *m)
 {
     if (!m || !m->term || !is_age(m->age_ms) || !is_age(m->known_ms)) {

@@ -1,12 +1,13 @@
-/* Raft messages. One set of rules, message_is_valid(), serves both directions: what this node
- * refuses from others, it never sends (asserted). */
+/* Encodes and decodes Raft messages. message_is_valid() applies in both directions: this node
+ * asserts that it never sends what it would refuse. */
 
 #include "base/check.h"
 #include "base/err.h"
 #include "core/wire/peer_internal.h"
 
-/* The worst envelope has the most entries, each with a size (3 bytes) and a run of its own: term
- * (9), type (1), count (2). The rest of the message needs much less than what is left. */
+/* The largest envelope has the maximum number of entries, each with a size (3 bytes) and its own
+ * run of term (9), type (1) and count (2). The rest of the message needs much less than the
+ * remaining space. */
 enum { ENTRY_COST_MAX = 3 + 9 + 1 + 2, HEAD_COST_MAX = 256 };
 static_assert(PEER_ENTRIES_MAX * ENTRY_COST_MAX + HEAD_COST_MAX <= FRAME_HEADER_MAX,
               "an append fits its envelope");
@@ -50,7 +51,8 @@ static bool head_is_valid(const Raftd__Peer__Raft *m)
            m->hold_ms <= (may_hold ? PEER_HOLD_MS_MAX : 0);
 }
 
-/* Only snapshots are sent in pieces, and no piece is empty. */
+/* Returns true if the offset and the payload suit the message's type. Only snapshots are sent in
+ * pieces, and no piece may be empty. */
 static bool piece_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
 {
     switch ((int)m->type) {
@@ -110,7 +112,9 @@ static bool message_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
     return sizes_are_valid(m, entries_size) && runs_are_valid(m);
 }
 
-/* Fills the arrays of the envelope. They are one allocation, `memory`, which the caller frees. */
+/* Fills the arrays of `m` with the sizes of the entries, and with their terms and types as runs of
+ * equal values. Returns the total size of the entries' data. The arrays are one allocation,
+ * `*memory`, which the caller frees. */
 static size_t entries_describe(const struct raft_msg *msg, Raftd__Peer__Raft *m, void **memory)
 {
     size_t count = msg->entries_count;

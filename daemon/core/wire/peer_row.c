@@ -1,4 +1,5 @@
-/* The applications of a member. */
+/* Encodes and decodes a member's instance list, which has the status of each application on that
+ * member. */
 #include "base/check.h"
 #include "core/wire/peer_internal.h"
 
@@ -8,7 +9,7 @@ struct row_memory {
     uint8_t facts[APPLICATION_ROW_MAX][INSTANCE_ENCODED_MAX];
 };
 
-/* APPLICATION_NEVER becomes 0. */
+/* Encodes the status of one instance. Ages are sent plus 1, so that APPLICATION_NEVER becomes 0. */
 static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
 {
     raftd__peer__cell__init(m);
@@ -62,9 +63,7 @@ Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
 
 void peer_row_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *room)
 {
-    enum {
-        FIELD_BYTES = 6
-    }; /* for the tag, the size, and the longer sizes of the cell and the row */
+    enum { FIELD_BYTES = 6 }; /* tag, size, and growth of the two enclosing sizes */
     struct row_memory *m = (void *)message;
     struct buf bytes = BUF_INIT;
 
@@ -82,7 +81,8 @@ void peer_row_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_
     buf_done(&bytes);
 }
 
-/* A later release may have further kinds, or more of them. */
+/* Returns true if this version understands the instance's kind, number and name. A later release
+ * may have more kinds, or higher numbers. */
 static bool is_known(const Raftd__Peer__Cell *m)
 {
     return m->kind == KIND_NAMED

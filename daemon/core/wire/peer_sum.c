@@ -10,7 +10,8 @@
 
 enum { TAG = 15 << 3 | 5, /* field 15, four bytes */ SUM_SIZE = 4 };
 
-/* The flags count as 0, because the check of the head may be added later. */
+/* Returns the CRC-32C of a frame of `total` bytes, without the checksum field at `sum`. The flags
+ * are treated as 0, because the head's own check may be added to them later. */
 static uint32_t sum_of(const uint8_t *frame, const uint8_t *sum, size_t total)
 {
     const uint8_t *rest = sum + SUM_SIZE;
