@@ -53,13 +53,15 @@ static const char *const verbs[APPLICATION_STATES] = {
     [APPLICATION_DONE] = "has finished",           [APPLICATION_MOVING] = "moves away",
     [APPLICATION_FAILING] = "keeps failing",       [APPLICATION_NOWHERE] = "runs nowhere"};
 
-/* Only the views tell this from APPLICATION_RUNS. */
+/* Returns true if the application is displayed as "starting". Only the display distinguishes this
+ * from APPLICATION_RUNS. */
 static bool shows_start(const struct application_row *r)
 {
     return r->state == APPLICATION_RUNS && r->is_starting;
 }
 
-/* APPLICATION_FAILING remains after the last failure, so the words say what has happened since. */
+/* Returns the phrase for the application's state, such as "is starting". APPLICATION_FAILING lasts
+ * for a while after the last failure, so the phrase then says what has happened since. */
 static const char *verb_of(const struct report_status *s, const struct application_row *r)
 {
     const struct application_cell *own = cell_of(s, r, s->public.leader);
@@ -72,7 +74,7 @@ static const char *verb_of(const struct report_status *s, const struct applicati
     return shows_start(r) ? "is starting" : verbs[r->state];
 }
 
-/* What keeps this member from leading; NULL: nothing does. */
+/* Returns a phrase that says what prevents this member from leading, or NULL if nothing does. */
 static const char *obstacle_of(const struct report_status *s, const struct report_member *m)
 {
     const struct application_table *t = s->application.table;
@@ -149,8 +151,9 @@ static void put_state(const struct report_status *s, const struct application_ro
     }
 }
 
-/* All applications move together. So one that has ended on the leader stays down until the others
- * have stopped there, which may take their whole grace time. */
+/* Appends which other applications have to stop on the leader before this one can start again. All
+ * applications move together, so one that has ended stays down until the others have stopped, which
+ * may take their whole grace period. */
 static void put_awaited_stops(const struct report_status *s, const struct application_row *r,
                               struct buf *out)
 {
@@ -172,7 +175,8 @@ static void put_awaited_stops(const struct report_status *s, const struct applic
     }
 }
 
-/* True: one of them could lead. */
+/* Appends the members on which the application waits. Returns true if one of them could become
+ * leader. */
 static bool put_standbys(const struct report_status *s, const struct application_row *r,
                          struct buf *out)
 {
@@ -221,8 +225,9 @@ static bool waits_on_voter(const struct report_status *s, const struct applicati
     return m->role == RAFT_VOTER && application_copy(s, r, m->id).waits;
 }
 
-/* While a program gets its name host by host, it counts as two applications. Does the other one
- * seem to run? A start on the leader would then make a second copy. */
+/* Returns true if the same program seems to run as another application, so that starting it on the
+ * leader would create a second instance. This happens while a program is given a name host by host,
+ * because it then counts as two applications. */
 static bool may_run_as_another(const struct report_status *s, const struct application_row *r)
 {
     APPLICATION_ROW_EACH (other, s) {
@@ -241,7 +246,8 @@ static bool may_run_as_another(const struct report_status *s, const struct appli
     return false;
 }
 
-/* Returns the voter with a waiting copy that is closest to getting the leadership; NULL: none waits. */
+/* Returns the voter with a waiting instance that is closest to getting the leadership, or NULL if
+ * no instance waits on a voter. */
 static const struct report_member *best_standby(const struct report_status *s,
                                                 const struct application_row *r)
 {
@@ -255,7 +261,8 @@ static const struct report_member *best_standby(const struct report_status *s,
     return best;
 }
 
-/* Appends why the leadership does not move to a waiting copy. False: the leader gives no reason. */
+/* Appends why the leadership does not move to a waiting instance. Returns false and appends nothing
+ * if the leader gives no reason. */
 static bool put_verdict(const struct report_status *s, const struct application_row *r,
                         struct buf *out)
 {
@@ -281,7 +288,8 @@ static bool is_known(const struct report_status *s, const struct application_row
     return false;
 }
 
-/* For an application that is down, and runs nowhere. */
+/* Appends advice for an application that is down and runs nowhere. `could_move` means that it waits
+ * on a member that could become leader. */
 static void put_remedy(const struct report_status *s, const struct application_row *r,
                        bool could_move, struct buf *out)
 {
@@ -320,8 +328,8 @@ static void put_summary(const struct report_status *s, const struct application_
     }
 }
 
-/* If some applications are down, the line has only those. After the first one it has only
- * their states, so that all names fit. */
+/* Appends the one-line summary of the applications. If some are down, it covers only those. All but
+ * the first normally get only their state, so that all names fit. */
 static void put_line(const struct report_status *s, struct buf *out)
 {
     const struct report_application *all = &s->application;
@@ -342,7 +350,7 @@ static void put_line(const struct report_status *s, struct buf *out)
             buf_put_str(out, verb_of(s, r));
         }
     }
-    if (out->size == 0 && all->state > APPLICATION_NONE) { /* only the leader knows of it */
+    if (out->size == 0 && all->state > APPLICATION_NONE) { /* only the leader knows them */
         buf_put_str(out, verbs[all->state]);
     }
 }
@@ -358,7 +366,8 @@ static void put_cause(const struct report_status *s, const struct service_failur
     cause_put_text(&f->cause, name, out);
 }
 
-/* All applications move together, so one that has ended waits for the stop of the others. */
+/* Appends a sentence that names an application whose stop delays this one's move, if there is any.
+ * All applications move together, so one that has ended waits until the others have stopped. */
 static void put_awaited(const struct report_status *s, const struct application_row *r,
                         struct buf *out)
 {
@@ -373,8 +382,9 @@ static void put_awaited(const struct report_status *s, const struct application_
     }
 }
 
-/* The cause comes first, because a pager shows only the beginning of the text. Without a cause, the
- * summary of a row that the table calls down says so itself. */
+/* Appends the description of an application's outage. The cause comes first, because a pager shows
+ * only the beginning of the text. Without a known cause, "is down" is added only if the row's own
+ * summary does not say so. */
 static void put_outage(const struct report_status *s, const struct application_row *r,
                        const struct service_record *record, struct buf *out)
 {
@@ -436,7 +446,8 @@ void application_list_add_records(struct report_status *s, const struct service_
 
 /* ---- The rows ---- */
 
-/* Does it wait only on voters that lack another application? */
+/* Returns true if the application is down and waits only on voters that lack another application.
+ * The advice is then to run it with `raftctl lock`. */
 static bool needs_lock(const struct report_status *s, const struct application_row *r)
 {
     const struct report_member *best = best_standby(s, r);
@@ -445,7 +456,8 @@ static bool needs_lock(const struct report_status *s, const struct application_r
            best->verdict.verdict == VOTER_LACKS;
 }
 
-/* While it moves after a crash, the next copy has all of its time ahead. */
+/* Returns how much longer the application has to run until it counts as healthy, in ms. While it
+ * moves after a crash, the next instance still needs the whole time. */
 static uint32_t proving_ms(const struct report_status *s, const struct application_row *r)
 {
     const struct application_cell *own = cell_of(s, r, s->public.leader);
@@ -454,7 +466,8 @@ static uint32_t proving_ms(const struct report_status *s, const struct applicati
                                                           : r->column->proving_ms;
 }
 
-/* The leader's verdict counts, so that all members have the same one. */
+/* Builds the row that displays an application. It uses the state that the leader has reported, so
+ * that all members show the same. */
 static struct application_row row_of(const struct report_status *s, const struct table_column *a)
 {
     const struct report_application *all = &s->application;

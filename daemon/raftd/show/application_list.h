@@ -1,5 +1,5 @@
-/* application_list.h - one row for each application, as sentences and as JSON, from plain data.
- * Threads: any. Ownership: the rows borrow the table; text is appended. */
+/* application_list.h - describes each application in sentences and as JSON, from plain data.
+ * Threads: any. Ownership: the rows borrow the application table, and text is appended. */
 #ifndef RAFTD_RAFTD_SHOW_APPLICATION_LIST_H
 #define RAFTD_RAFTD_SHOW_APPLICATION_LIST_H
 
@@ -11,22 +11,27 @@
 
 enum application_loss { LOSS_NONE, LOSS_STOPPED, LOSS_FAILED, LOSS_MAJORITY };
 
-struct application_copy { /* an application on one member */
+/* Returns whether the application runs or waits on `member`, and how it recently ended there. */
+struct application_copy { /* the instance of an application on one member */
     bool runs, waits;
     enum application_loss loss;
-    uint32_t loss_ms; /* its age */
+    uint32_t loss_ms; /* time since that loss */
 };
 struct application_copy application_copy(const struct report_status *s,
                                          const struct application_row *r, raft_id member);
 
-/* Completes s->application. Needs the members. */
+/* Builds the sorted rows and the summary line of s->application. s->members must be filled
+ * first. */
 void application_list_fill(struct report_status *s);
-/* Appends the sentences on an application that is down, with its label. NULL: those on all. */
+/* Appends the description of the outage of the application in `column`, starting with its label. If
+ * `column` is NULL, appends the summary of all applications. */
 void application_list_put_down(const struct report_status *s, const struct table_column *column,
                                const struct service_record *record, struct buf *out);
-/* Gives each row its record. `down` has a bit for each column that is listed as a problem. */
+/* Attaches the service record to each application's row. `down` has a bit for each column of the
+ * application table that is listed as a problem, and those rows are flagged as down. */
 void application_list_add_records(struct report_status *s, const struct service_table *records,
                                   uint64_t down);
+/* Writes the field `applications` of `status`. */
 void application_list_put(struct jw *j, const struct report_status *s);
 
 #endif

@@ -1,4 +1,4 @@
-/* Where the holder of a lock is, or the leader: for health checks, hooks and DNS. */
+/* Finds the member that holds a lock, or the leader, for health checks, hooks and DNS. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -10,11 +10,13 @@
 #include "core/state/own.h"
 #include "raftd/show/show.h"
 
-/* ---- Is it held through this node? ---- */
+/* ---- Whether a lock is held through this node ---- */
 
 static_assert((int)MONITOR_NAME_MAX == (int)STATE_NAME_MAX, "the port checks the names of locks");
 
-enum { VALUE_MAX = 4096 }; /* a longer one is no address, and any local user may ask for it */
+/* Longer values are not shown, because they are not addresses and any local user may ask for
+ * them. */
+enum { VALUE_MAX = 4096 };
 
 #define SYMBOL(symbol, word, meaning) symbol,
 #define WORD(symbol, word, meaning) word,
@@ -24,11 +26,11 @@ static const char *const states[] = {HOLDER_STATES(WORD)};
 #undef WORD
 
 struct holder_view {
-    struct state_kv holder; /* all zeros: there is none, or it is not known */
+    struct state_kv holder; /* all zeros if there is no holder, or it is unknown */
     struct lock_marks marks;
     const char *state;
     bool is_here;   /* held through this node, by a holder that is not leaving */
-    struct buf why; /* if not */
+    struct buf why; /* the reason if `is_here` is false */
 };
 
 static const char *phase_of(const struct lock_marks *m)
@@ -106,7 +108,8 @@ static const char *caveat_of(const struct lock_marks *m)
                             : "";
 }
 
-/* A holder whose service is down still counts as the holder for hooks and DNS. */
+/* Answers an HTTP health check that asks whether a lock is held through this node. The check fails
+ * if the holder's service is down, although that holder still counts for hooks and DNS. */
 static void answer_check(void *server, void *call, const char *doubt)
 {
     const struct server *s = server;
@@ -118,7 +121,7 @@ static void answer_check(void *server, void *call, const char *doubt)
         now.why.size = 0;
         buf_put_str(&now.why, "not held through this node");
     }
-    if (now.is_here && s->config->http_show_locks) { /* scripts take the last word for the fence */
+    if (now.is_here && s->config->http_show_locks) { /* scripts read the last word as the fence */
         buf_printf(&now.why, ", fence %" PRIu64, now.holder.create_revision);
     }
     monitor_answer_lock(call, now.is_here && !now.marks.is_down, buf_str(&now.why));
@@ -132,7 +135,8 @@ void show_check_lock(void *server, struct monitor_call *call)
 
 /* ---- DNS ---- */
 
-/* Each returns the member, or 0. */
+/* Fills `out` with the leader's URI for a DNS answer. Returns the leader's id, or 0 if no leader is
+ * known. */
 static raft_id find_leader(const struct server *s, struct dns_holder *out)
 {
     struct node_public p;
@@ -144,8 +148,9 @@ static raft_id find_leader(const struct server *s, struct dns_holder *out)
     return p.leader;
 }
 
-/* A holder that stops keeps its address: no other one could take its clients, and they
- * repeat a refused connection more readily than a failed lookup. */
+/* Fills `out` with the value of the lock's holder for a DNS answer. Returns the holder's member, or
+ * 0 if there is none. A holder that is stopping keeps its address, because no other host could
+ * serve its clients, and clients retry a refused connection more readily than a failed lookup. */
 static raft_id find_holder(const struct server *s, const char *name, struct dns_holder *out)
 {
     struct state_line line;
@@ -161,7 +166,8 @@ static raft_id find_holder(const struct server *s, const char *name, struct dns_
     return c.member;
 }
 
-/* Resolvers take NXDOMAIN to deny all names below, too (RFC 8020). */
+/* Returns true if DNS names may exist below `name`. The answer must then not be NXDOMAIN, which
+ * resolvers apply to all names below as well (RFC 8020). */
 static bool has_names_below(const struct server *s, const char *name)
 {
     const char *lock = dns_after_protocol(name);

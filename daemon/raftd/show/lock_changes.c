@@ -49,7 +49,8 @@ void lock_changes_put_names(struct jw *j, const struct node *node)
     lock_changes_put_former_names(j, &former);
 }
 
-/* A record without a log still knows its last change, which goes to `memory`. */
+/* Returns the lock's list of changes, which is empty if `r` is NULL. A record without a list still
+ * knows its last change, which is then stored in `memory` and returned as a list of one. */
 static struct lock_log log_of(const struct lock_record *r, struct lock_change *memory)
 {
     if (!r || r->log) {

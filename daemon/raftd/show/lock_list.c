@@ -51,7 +51,8 @@ static void put_waiting(struct jw *j, const struct state *state, const struct st
     jw_array_end(j);
 }
 
-/* `why` may quote what a script has printed, which may be a secret. */
+/* Writes the field `why`, unless it is empty. Unprivileged clients get `public_why`, because `why`
+ * may quote a script's output, which may contain a secret. */
 static void put_why(struct jw *j, const struct lock_view *v, struct cursor why,
                     struct cursor public_why)
 {
@@ -97,7 +98,9 @@ static void put_differing(struct jw *j, const struct state *state, struct cursor
     jw_array_end(j);
 }
 
-/* Returns the number of steps that it took. */
+/* Writes the fields that describe the hosts of a lock: its standbys, pause, service record and
+ * units, and the candidates that are not ready or whose setup differs. Returns the number of steps
+ * that it took. */
 static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor name)
 {
     struct lock_hosts h;
@@ -137,7 +140,8 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
     return h.steps;
 }
 
-/* `changes`: how many of them are shown. Returns the number of steps that it took. */
+/* Writes a held lock as a JSON object, with up to `changes` recent changes. Returns the number of
+ * steps that it took. */
 static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct state_line *line,
                          uint32_t changes)
 {
@@ -156,7 +160,7 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     lock_put_marks(j, v->node, &marks);
     put_why(j, v, note.why, note.public_why);
     lock_put_since(j, node_lock_history(v->node), holder);
-    if (!changes && record && record->seen_ms) { /* the overview is the same on all nodes */
+    if (!changes && record && record->seen_ms) { /* the overview must be equal on all nodes */
         jw_u64(j, "seen_ms", record->seen_ms);
     }
     put_waiting(j, node_state(v->node), line);
@@ -186,15 +190,17 @@ static void put_free_lock(struct jw *j, const struct lock_view *v, const struct 
 
 /* ---- Which locks are listed ---- */
 
-struct choice { /* of the locks of a survey */
+struct choice { /* locks that were selected from a scan */
     const struct lock_facts *locks[LOCK_LIST_CHOSEN_MAX];
     uint32_t count;
-    uint32_t all; /* those that did not fit, too */
+    uint32_t all; /* includes the locks that did not fit */
 };
 
 enum group { ABANDONED, FREE_IN_TROUBLE, FREE, HELD_IN_TROUBLE, OTHER };
 
-/* After a start, the state may still be older than the history. */
+/* Returns the group that decides whether and where a lock is listed. A free lock whose history
+ * still has a holder is not listed, because the state may be older than the history after a
+ * start. */
 static enum group group_of(const struct lock_facts *f)
 {
     if (f->is_held) {
@@ -211,7 +217,8 @@ static enum group group_of(const struct lock_facts *f)
                                                              : FREE;
 }
 
-/* One group after the other, each by name. */
+/* Selects up to LOCK_LIST_CHOSEN_MAX locks of the groups from `first` to `last`, ordered by group
+ * and then by name. */
 static struct choice choose(const struct lock_survey *survey, enum group first, enum group last)
 {
     struct choice c = {0};
@@ -229,10 +236,10 @@ static struct choice choose(const struct lock_survey *survey, enum group first, 
 /* ---- The lists ---- */
 
 struct listing {
-    struct cursor from;     /* the lowest name */
-    uint32_t changes;       /* of each lock */
-    struct choice troubled; /* these are listed even if locks before them are left out */
-    struct state_line next; /* the result: the first lock that is left out; length 0: none */
+    struct cursor from;     /* the name to start at */
+    uint32_t changes;       /* how many changes to show for each lock */
+    struct choice troubled; /* listed even if locks before them are left out */
+    struct state_line next; /* output: the first lock that was left out; length 0: none */
 };
 
 static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listing *l)
@@ -241,7 +248,7 @@ static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listin
     size_t end = j->out->size + LOCK_LIST_BYTES_MAX;
     uint8_t after[STATE_SHORT_KEY_MAX];
     struct state_line line;
-    uint32_t steps = 0, rows = 0, done = 0; /* done: of the troubled ones */
+    uint32_t steps = 0, rows = 0, done = 0; /* done: troubled locks written so far */
     bool has_more = state_line_from(state, l->from.data, l->from.left, &line);
 
     jw_array(j, "locks");

@@ -1,5 +1,5 @@
-/* The lines of the log about the holders of locks. core/node/locks/lock_news.h limits their
- * rate. */
+/* Logs changes of the holders of locks. core/node/locks/lock_news.h limits the rate of these
+ * lines. */
 
 #include "base/log.h"
 #include "base/units.h"
@@ -14,7 +14,8 @@ static struct log_field number_if(const char *key, uint64_t value)
     return value ? LOG_U64(key, value) : LOG_STR(key, NULL);
 }
 
-/* The text would end at a zero byte. */
+/* Appends the bytes to `out` and returns them as a C string. A zero byte is written as \0, because
+ * it would end the string. */
 static const char *text_of(const uint8_t *bytes, size_t size, struct buf *out)
 {
     for (size_t i = 0; i < size; i++) {

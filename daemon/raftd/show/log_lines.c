@@ -8,8 +8,8 @@
 #include "core/raft/membership.h"
 #include "raftd/show/show.h"
 
-/* If an assertion fails in a later turn, its message uses this copy, because reading the node
- * could fail again. */
+/* Saves a copy of the Raft state in s->seen_view. If an assertion fails in a later turn, its
+ * message uses this copy, because reading the node could fail again. */
 static void remember(struct server *s)
 {
     raft_view_get(node_raft(s->node), &s->seen_view);
@@ -31,7 +31,7 @@ void show_status_line(struct server *s)
     buf_done(&text);
 }
 
-/* The field with the name of a member. The log leaves it out if the name is not known. */
+/* Returns a log field with the name of a member. The log omits the field if the name is unknown. */
 static struct log_field name_field(const struct server *s, const char *key, raft_id id)
 {
     return LOG_STR(key, node_member_name(s->node, id));
@@ -103,7 +103,8 @@ static void log_handover(struct server *s, const struct node_out *out)
     }
 }
 
-/* A low disk has a line of its own. */
+/* Logs why this leader has started a handover on its own, if it did so in this turn. A handover for
+ * low disk space is logged elsewhere. */
 static void log_motive(const struct server *s, const struct node_out *out)
 {
     static const char *const texts[MOTIVES] = {
@@ -150,7 +151,8 @@ static void log_snapshot(const struct server *s, const struct node_out *out)
               LOG_STR("do", ends[out->snapshot.how].advice), LOG_END);
 }
 
-/* The other members use the address in the membership, not the one in the configuration. */
+/* Logs a warning if this node's address in the membership differs from the one that it advertises,
+ * because the other members use the address in the membership. */
 static void log_address(const struct server *s, const struct raft_membership *m)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
@@ -198,7 +200,7 @@ static void log_membership(struct server *s)
 void show_log_lines_turn(struct server *s, const struct node_out *out)
 {
     remember(s);
-    (void)show_is_starting(s); /* so that a later fault is not taken for the start */
+    (void)show_is_starting(s); /* notices the end of the start, before any later fault */
     log_membership(s);
     log_motive(s, out);
     if (out->handover.over) {

@@ -1,8 +1,8 @@
-/* Looks for problems twice a second, so that their times, their history and the log do not depend on
- * a client that asks. */
+/* Scans for problems twice a second, so that their start times, their history and the log do not
+ * depend on whether a client asks. */
 #include "raftd/show/show.h"
 
-/* A look with many locks takes long, so it is then repeated less often. */
+/* A scan of many locks is expensive, so the next one waits 1 ms for this many steps. */
 enum { LOOK_STEPS_PER_MS = 8 };
 
 static void put_reached(const struct report_limit *limits, uint32_t count, struct buf *out)
@@ -15,7 +15,8 @@ static void put_reached(const struct report_limit *limits, uint32_t count, struc
     }
 }
 
-/* Tells the other members if this one refuses clients. */
+/* Sets or clears the finding that reports to the other members that this node has refused clients
+ * at a limit. */
 static void note_limits(struct server *s, const struct report_status *status)
 {
     struct buf detail = BUF_INIT;

@@ -8,18 +8,18 @@
 
 struct metric {
     const char *name, *type, *help;
-    /* writes all its samples; none if the value is not known */
+    /* Writes all samples of the metric, or none if its value is unknown. */
     void (*put)(struct buf *out, const struct metric *m, const struct metrics_view *v);
-    size_t offset, size; /* of the field that it shows */
-    double divisor;      /* from the unit of the field to that of the metric */
+    size_t offset, size; /* of the struct field that has the value */
+    double divisor;      /* converts the field's unit to that of the metric */
 };
 
-/* A field of another type does not compile. */
+/* The size of a metric's field. A field of an unsupported type does not compile. */
 #define SIZE(value) _Generic(value, bool: sizeof(bool), uint32_t: 4, uint64_t: 8, int64_t: 8)
 #define FIELD(type, field) offsetof(struct type, field), SIZE(((struct type *)0)->field)
 
-/* The ends of a row: a field of the view, a field of each member or lock, or a function of its
- * own. */
+/* These macros end a row of the table, and say where its value comes from: a field of the view, a
+ * field of each member, lock or application, or a function. */
 #define NUMBER(field) put_number, FIELD(metrics_view, field), 1
 #define SECONDS(field, per_second) put_seconds, FIELD(metrics_view, field), per_second
 #define TLS_DATE(field) put_tls_date, FIELD(metrics_view, status.tls.field), 1
@@ -68,7 +68,8 @@ static void put_build(struct buf *out, const struct metric *m, const struct metr
     buf_printf(out, "%s{version=\"" RAFTD_VERSION "\"} 1\n", m->name);
 }
 
-/* One series for each state. The current one has the value 1. */
+/* Writes one series for each possible state of the node, with the value 1 for the current state and
+ * 0 for the others. */
 static void put_state(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     for (enum node_state_name s = NODE_UNCONFIGURED; s <= NODE_REMOVED; s++) {
@@ -145,8 +146,8 @@ static void put_delays(struct buf *out, const struct metric *m, const struct met
 
 /* ---- Names ---- */
 
-/* A label has to be UTF-8. Other bytes, control characters and % become %XX, so that two names
- * never get the same label. */
+/* Appends a name as the value of a Prometheus label, which has to be UTF-8. Invalid bytes, control
+ * characters and % become %XX, so that two names never get the same label. */
 static void put_label(struct buf *out, const uint8_t *name, size_t left)
 {
     while (left > 0) {
@@ -164,7 +165,8 @@ static void put_label(struct buf *out, const uint8_t *name, size_t left)
     }
 }
 
-/* A member without a name has no series, so that an alert falls back to its id. */
+/* Writes a series with a member's id and name as labels. A member without a name gets no series, so
+ * that an alert falls back to its id. */
 static void put_name(struct buf *out, const struct metric *m, raft_id id, const char *name)
 {
     if (name && name[0]) {
@@ -254,7 +256,8 @@ static void put_cpu(struct buf *out, const struct metric *m, const struct metric
 
 /* ---- One series for each problem ---- */
 
-/* A member with a namesake has its label as the subject, so that each has its own series. */
+/* Returns the `subject` label of a problem. If two members have the same name, it returns the
+ * member's unique label, so that each gets its own series. */
 static const char *subject_of(const struct report_members *members, const struct problem *p)
 {
     for (const struct report_member *m = members->rows; m < members->rows + members->count; m++) {
@@ -265,7 +268,9 @@ static const char *subject_of(const struct report_members *members, const struct
     return p->subject;
 }
 
-/* Hidden subjects are equal, and a member may lack several links. A series must not come twice. */
+/* Returns true if an earlier problem in the list has the same code, severity and subject, because a
+ * series must not appear twice. This happens if subjects are hidden, or if a member lacks several
+ * links. */
 static bool is_repeated(const struct report_status *s, const struct problem *p)
 {
     for (const struct problem *q = s->problems.items; q < p; q++) {
@@ -282,7 +287,7 @@ static void put_problems(struct buf *out, const struct metric *m, const struct m
     PROBLEM_EACH (p, &v->status.problems) {
         if (!is_repeated(&v->status, p)) {
             buf_printf(out, "%s{code=\"%s\",subject=\"", m->name, problem_table[p->code].word);
-            /* A subject already has the %XX of put_label(). */
+            /* The subject is already escaped with %XX, as put_label() would do. */
             for (const char *c = subject_of(&v->status.members, p); *c; c++) {
                 buf_printf(out, "%s%c", *c == '"' || *c == '\\' ? "\\" : "", *c);
             }
@@ -296,7 +301,7 @@ static void put_problems_left(struct buf *out, const struct metric *m, const str
     buf_printf(out, "%s %" PRIu32 "\n", m->name, v->status.problems.left_out);
 }
 
-/* ---- One series for each lock of the survey ---- */
+/* ---- One series for each lock of the scan ---- */
 
 static void put_locks(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
@@ -381,7 +386,7 @@ static void put_jobs(struct buf *out, const struct metric *m, const struct metri
 #define GAUGE "gauge"
 #define COUNTER "counter"
 
-/* A table, in the order of /metrics and of the manual. */
+/* The table of all metrics, in the order of /metrics and of the manual. */
 /* clang-format off */
 static const struct metric metrics[] = {
     {"raftd_build_info", GAUGE, "Version of this raftd, as a label; always 1.", BY(put_build)},

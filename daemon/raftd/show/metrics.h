@@ -1,7 +1,7 @@
-/* metrics.h - the text of /metrics (Prometheus 0.0.4), from one table.
+/* metrics.h - writes the text of /metrics (Prometheus 0.0.4) from one table.
  *
  * Units are seconds and bytes. A value that this node does not know has no sample. Threads: any.
- * Ownership: everything is borrowed for the call; output is appended. */
+ * Ownership: everything is borrowed for the call, and output is appended. */
 #ifndef RAFTD_RAFTD_SHOW_METRICS_H
 #define RAFTD_RAFTD_SHOW_METRICS_H
 
@@ -18,10 +18,10 @@ struct metrics_view {
     struct dns_stats dns;
     struct call_count writes, reads;
     struct call_delays delays;
-    uint64_t watches_cancelled; /* these three of the admin socket */
+    uint64_t watches_cancelled; /* this and the next two are of the admin socket */
     uint32_t watches, holders;
     uint64_t group_leases, group_revocations;
-    struct lock_survey locks; /* empty if their names are hidden */
+    struct lock_survey locks; /* empty if the names of locks are hidden */
     struct run_list jobs;
     uint64_t backup_succeeded_s; /* since 1970; 0: never */
     double started_s, cpu_s;     /* wall clock time of the start; CPU time used */
@@ -29,7 +29,8 @@ struct metrics_view {
 
 void metrics_put(struct buf *out, const struct metrics_view *view);
 
-/* For manuals and tests: calls cb for each metric, in the order of the table. */
+/* metrics_each() calls this for each metric, in the order of the table. The manual and the tests
+ * use it. */
 typedef void metrics_cb(void *arg, const char *name, const char *type, const char *help);
 void metrics_each(metrics_cb *cb, void *arg);
 

@@ -1,13 +1,14 @@
-/* `overview`, `locks` and `history`, on the admin socket and over HTTP. They answer from what this
- * node knows, and have no claim: a successor never waits because of them. */
+/* Answers `overview`, `locks` and `history`, on the admin socket and over HTTP. The answers use
+ * only what this node knows, and contain no claim to lead, so a successor never has to wait because
+ * of them. */
 #include "base/crc.h"
 #include "raftd/show/lock_changes.h"
 #include "raftd/show/lock_list.h"
 #include "raftd/show/show.h"
 
-/* Any client may ask at any rate. So a lock list is reused for a time that grows with its cost. */
+/* Any client may ask at any rate, so a lock list is cached for a time that grows with its cost. */
 enum { LOCK_LIST_FREE_STEPS = 200, LOCK_LIST_STEPS_PER_MS = 8 };
-enum { LOCK_LIST_AGE_MS = 500 }; /* its verdicts also change with the time */
+enum { LOCK_LIST_AGE_MS = 500 }; /* the status of a lock also changes as time passes */
 
 static struct lock_view view_of(const struct server *s, enum lock_list_access access)
 {
@@ -66,7 +67,8 @@ void show_overview_all(struct server *s, struct buf *out)
     put_overview(s, LOCK_LIST_ALL, out);
 }
 
-/* The first page advances the records, so that they agree with the other fields of each lock. */
+/* Before the first page, show_status() updates the service records, so that they agree with the
+ * other fields of each lock. */
 void show_locks(struct server *s, bool has_rights, const struct blob *from, struct buf *out)
 {
     if (!from) {
@@ -119,7 +121,9 @@ bool show_lock_history_public(void *server, struct cursor name, struct buf *out)
     return show_lock_history(server, false, name, out);
 }
 
-/* Each overview with many locks is large, so their changes hasten only a few in a second. */
+/* Returns a number that changes when the history of locks changes, but at most once in
+ * LOCK_LIST_AGE_MS. An overview with many locks is large, so changes of locks may trigger only a
+ * few of them per second. */
 static uint64_t locks_mark(struct server *s)
 {
     struct server_lock_history *h = &s->lock_history;

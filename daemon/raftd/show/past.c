@@ -1,5 +1,5 @@
-/* The history of problems and orders: it follows the list of problems, writes the log's lines about
- * them, and is a part of `history` and of the overview. */
+/* Keeps the history of problems up to date, logs when a problem begins and ends, and writes past
+ * problems and audit records for `history` and the overview. */
 #include <stdlib.h>
 
 #include "base/human.h"
@@ -27,7 +27,8 @@ static void log_problem(void *server, const struct past_problem *past,
               LOG_STR("what", present->text), LOG_STR("do", present->advice), LOG_END);
 }
 
-/* A node that stops loses its links and its leader, which is no problem of the cluster. */
+/* Does nothing while this node is stopping, because it then loses its links and its leader, which
+ * is not a problem of the cluster. */
 void show_past_turn(struct server *s)
 {
     if (!s->draining) {

@@ -1,4 +1,4 @@
-/* The list of problems and the verdict of a status. */
+/* Adds the list of problems and the cluster's health to a status. */
 #include <stdio.h>
 
 #include "raftd/show/application_list.h"
@@ -10,7 +10,9 @@ static void put_application(const void *status, const struct table_column *colum
     application_list_put_down(status, column, record, out);
 }
 
-/* With the vote of a node that has just joined, the cluster may no longer be fragile. */
+/* Sets h->is_starting if the health may be bad only because this node has just started, and may add
+ * a remark to `line`. For a node that has just joined, `fragile` counts too, because its vote may
+ * end that state. */
 static void note_start(struct server *s, struct report_health *h, struct buf *line)
 {
     h->is_starting = show_is_starting(s) &&

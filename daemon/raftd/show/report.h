@@ -1,8 +1,8 @@
-/* report.h - the JSON that users see, from plain data.
+/* report.h - writes the JSON that users see, from plain data.
  *
- * raftctl(1) and raftd-http(7) describe it. Field names and meanings never change; objects may
+ * raftctl(1) and raftd-http(7) describe it. Field names and meanings never change, but objects may
  * get new fields. A value that this node does not know is null. Threads: any. Ownership: every
- * pointer is borrowed for the call. The JSON is appended to `out`. */
+ * pointer is borrowed for the call, and the JSON is appended to `out`. */
 #ifndef RAFTD_RAFTD_SHOW_REPORT_H
 #define RAFTD_RAFTD_SHOW_REPORT_H
 
@@ -13,36 +13,37 @@
 #include "raftd/show/service_json.h"
 
 #define REPORT_SCHEMA "raftd/1"
-#define REPORT_UNKNOWN UINT64_MAX /* a number that this node does not know: null */
+#define REPORT_UNKNOWN UINT64_MAX /* an unknown number, which is written as null */
 
 enum {
     REPORT_LISTEN_MAX = 8,
     REPORT_GROUPS_MAX = 8,
-    REPORT_TROUBLE_SIZE = 400, /* an address, the longest refusal, and a count */
-    REPORT_LINE_SIZE = 2048,   /* of the verdict; a longer one is cut */
+    REPORT_TROUBLE_SIZE = 400, /* fits an address, the longest refusal, and a count */
+    REPORT_LINE_SIZE = 2048,   /* of the health summary; a longer one is truncated */
 };
 
 enum report_answer { REPORT_NOT_KNOWN, REPORT_YES, REPORT_NO };
 
-const char *report_role_text(enum raft_role role); /* NULL: no role */
+/* Returns "voter" or "learner", or NULL if there is no role. */
+const char *report_role_text(enum raft_role role);
 
 struct report_member {
     raft_id id;
     enum raft_role role;
     bool auto_promote; /* a learner that becomes a voter when it has caught up */
-    bool invited;      /* it has not joined, and has no store */
+    bool invited;      /* it has not joined yet, and has no data directory */
     const char *name, *address, *uri, *version; /* "": unknown or none */
-    struct human_label label;                   /* its name in a sentence */
-    const char *site;                           /* the same; may be NULL */
+    struct human_label label;                   /* how sentences refer to this member */
+    const char *site;                           /* "" or NULL: unknown or none */
     uint16_t protocol;                          /* spoken with this member; 0: not known */
     struct uuid store;
     raft_index added_index;
     uint64_t match_index, lag, contact_ms; /* or REPORT_UNKNOWN */
-    enum report_answer answers;            /* the leader; without a leader, this node */
-    uint64_t silent_ms;                    /* how long it has not answered; 0: it answers */
+    enum report_answer answers; /* whether it answers the leader, or this node if there is none */
+    uint64_t silent_ms;         /* how long it has not answered; 0: it answers */
     enum raft_ability ability;
-    const char *disk;                       /* as it reports; NULL: not known */
-    raft_id cannot_reach[RAFT_MEMBERS_MAX]; /* members that are known to run; 0 ends the list */
+    const char *disk;                       /* the disk state that it reports; NULL: unknown */
+    raft_id cannot_reach[RAFT_MEMBERS_MAX]; /* running members to which it has no link; ends at 0 */
     struct peer_host host;
     struct peer_verdict verdict;
     struct peer_tls tls;
@@ -56,7 +57,7 @@ struct report_members {
     uint32_t count;
     struct report_member rows[RAFT_MEMBERS_MAX];
     struct node_formers former;
-    const struct application_table *applications; /* that the verdicts are about */
+    const struct application_table *applications; /* the table that the verdicts refer to */
 };
 
 struct report_leader {
@@ -72,10 +73,10 @@ struct report_tls {
     bool is_on;
     bool is_optional;                  /* members without TLS are accepted, too */
     bool https;                        /* the HTTP interface uses TLS */
-    bool api_https;                    /* so does the [api] port */
-    int64_t cert_until_s, cert_left_s; /* since 1970; from now */
-    int64_t ca_until_s, ca_left_s;     /* of the authority that expires first */
-    int64_t cert_from_s, ca_from_s;    /* since 1970 */
+    bool api_https;                    /* the [api] port uses TLS */
+    int64_t cert_until_s, cert_left_s; /* expiry, in seconds since 1970 and from now */
+    int64_t ca_until_s, ca_left_s;     /* the same for the CA that expires first */
+    int64_t cert_from_s, ca_from_s;    /* start of validity, in seconds since 1970 */
     struct report_date cert_until, ca_until;
 };
 
@@ -84,7 +85,7 @@ struct report_health {
     char line[REPORT_LINE_SIZE];
     uint32_t unlinked; /* as in struct health_facts */
     bool is_unsettled; /* as in struct node_links */
-    bool is_starting;  /* the verdict is bad, but perhaps only because the process is new */
+    bool is_starting;  /* the health is bad, but perhaps only because this process is new */
     char differences[HEALTH_SETTINGS][REPORT_LINE_SIZE / 4]; /* "": all members agree */
     raft_id by;      /* the leader that reported this; 0: this node's own view */
     uint64_t age_ms; /* since that leader's report; REPORT_UNKNOWN: there is none */
@@ -94,35 +95,35 @@ struct application_row {
     const struct table_column *column;
     enum application_state state;
     bool is_down;
-    bool is_starting; /* the leader's copy has not passed its check yet */
-    bool needs_lock;  /* it is down, because no voter has it and all others */
+    bool is_starting; /* the leader's instance has not passed its check yet */
+    bool needs_lock;  /* it is down, because no voter has both it and all other applications */
     uint32_t finishes, proving_ms;
-    const struct service_record *record; /* NULL: it has none */
+    const struct service_record *record; /* NULL: it has no service record */
 };
 
-struct report_application { /* of all applications together */
+struct report_application { /* the state of all applications together */
     const struct application_table *table;
     struct {
-        raft_id member; /* the last leader that has lately lost the majority; 0: none */
+        raft_id member; /* the last leader that recently lost its majority; 0: none */
         uint32_t age_ms;
     } starved;
     enum application_state state;
     uint64_t is_down; /* 0, 1 or REPORT_UNKNOWN */
-    uint64_t count;   /* on this host */
+    uint64_t count;   /* applications on this host */
     /* application_list_fill() sets these: */
-    char line[REPORT_LINE_SIZE / 2]; /* "": there is none */
-    uint32_t proving_ms;      /* the longest of the rows; 0 if one is down without a new copy */
-    struct service_view view; /* of the records */
+    char line[REPORT_LINE_SIZE / 2]; /* the summary; "": there is none */
+    uint32_t proving_ms;      /* the maximum of the rows; 0 if one is down without a new instance */
+    struct service_view view; /* for writing the service records */
     uint32_t rows_count;
     struct application_row rows[TABLE_APPLICATIONS_MAX];
 };
 
 enum { REPORT_LIMITS_MAX = 4 };
 
-struct report_group { /* of [api] lease_cgroup */
+struct report_group { /* a control group of [api] lease_cgroup */
     const char *path;
-    uint64_t leases;     /* that end with it */
-    const char *trouble; /* why it has no effect; NULL: it has */
+    uint64_t leases;     /* the number of leases that end with the group */
+    const char *trouble; /* why the setting has no effect; NULL if it works */
 };
 
 struct report_status {
@@ -131,7 +132,7 @@ struct report_status {
     raft_id id;
     const char *name, *address, *uri;
     const char *listen; /* the address on which it listens, in numbers */
-    bool only_local;    /* this is a loopback address, and other hosts have to reach it */
+    bool only_local;    /* `listen` is a loopback address, although other hosts have to reach it */
     bool drained;
     bool config_known, config_loads;
     const char *needs_restart; /* SECTION.KEY, separated by commas; may be NULL */
@@ -170,10 +171,10 @@ struct report_status {
     struct raft_tally tally;
     struct report_health health;
     struct problem_list problems;
-    bool is_privileged; /* the client, so it may see the output of scripts */
-    uint64_t now_ms;    /* the wall clock at their ages */
+    bool is_privileged; /* the client is privileged, so it may see the output of scripts */
+    uint64_t now_ms;    /* the wall clock time to which the problems' ages refer */
     struct report_application application;
-    /* as committed; the numbers above are of the membership in force */
+    /* The committed membership. `voters`, `need` and `tally` refer to the membership in force. */
     struct report_members members;
     const char *disk_state; /* peer_disk_text() */
     uint32_t log_commit_p50_us, log_commit_p99_us;
@@ -191,10 +192,10 @@ struct report_asked { /* the parts of a requested change that its result repeats
     enum peer_change_kind kind;
     raft_id id;                      /* 0: none */
     raft_id replaces;                /* 0: none */
-    char address[RAFT_ADDRESS_SIZE]; /* ADDRESS */
+    char address[RAFT_ADDRESS_SIZE]; /* only for PEER_CHANGE_ADDRESS */
 };
 
-struct report_words {     /* of the result of a change. NULL or "": there is none */
+struct report_words {     /* texts for the result of a change. NULL or "": there is none */
     const char *name;     /* of the member that is changed, or of the new leader */
     const char *old_name; /* of the member that is replaced, or of the previous leader */
     const char *role;     /* of the member that replaces it */
@@ -205,35 +206,37 @@ void report_status(struct buf *out, const struct report_status *s);
 void report_members(struct buf *out, const struct report_members *m);
 void report_leader(struct buf *out, const struct node_public *p, const struct report_leader *l);
 void report_is_leader(struct buf *out, const struct node_public *p);
-struct report_hold { /* what the answer to `hold` has besides */
+struct report_hold { /* the additional fields of the answer to `hold` */
     raft_id self;
     struct uuid cluster;
-    bool counts; /* by [cluster] applications */
+    bool counts; /* the application counts according to [cluster] applications */
     bool is_stopping;
-    bool is_duplicate;      /* another exec has its name */
-    const char *stop_limit; /* NULL: the holder has its whole grace */
+    bool is_duplicate;      /* another exec has the same name */
+    const char *stop_limit; /* NULL: the holder has its whole grace period */
 };
 void report_hold(struct buf *out, const struct node_public *p, const struct report_hold *h);
 void report_watch(struct buf *out, const struct node_public *p, const struct report_leader *l);
-/* The same line for an exec whose name another one has. */
+/* Appends the same JSON as report_watch(), with the flag `duplicate`. It is for an exec whose name
+ * another exec already uses. */
 void report_watch_of_duplicate(struct buf *out, const struct node_public *p,
                                const struct report_leader *l);
 
-enum { REPORT_RECENT_CHANGES = 20 }; /* of leadership, in the overview */
+enum { REPORT_RECENT_CHANGES = 20 }; /* changes of the leader that the overview shows */
 
 struct report_overview {
     const struct report_status *status;
     uint64_t now_ms;   /* wall clock */
     uint64_t lease_ms; /* or REPORT_UNKNOWN */
     uint64_t reads;
-    const struct buf *lock_list; /* lock_list_put() */
+    const struct buf *lock_list; /* the output of lock_list_put() */
     const struct leader_history *leader_history;
 };
 void report_overview(struct buf *out, const struct report_overview *o);
 void report_history(struct buf *out, const struct leader_history *c, const struct report_members *m,
                     uint64_t now_ms);
 
-struct report_web { /* what /v1/leader has besides */
+/* Appends the JSON answer of /v1/leader. */
+struct report_web { /* the additional fields of /v1/leader */
     struct uuid cluster;
     raft_id self;
     struct report_leader leader;
@@ -245,9 +248,11 @@ void report_web(struct buf *out, const struct node_public *p, const struct repor
 void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes,
                    bool is_unconfirmed);
 void report_bootstrap(struct buf *out, const struct uuid *cluster);
+/* Appends the JSON result of a finished membership change or handover. */
 void report_change(struct buf *out, const struct report_asked *asked,
                    const struct peer_change_reply *done, const struct report_words *words);
-/* The progress of a change that is not done yet. `warning` may be "". */
+/* Appends the JSON that reports the progress of an unfinished membership change or handover.
+ * `warning` may be "". */
 void report_progress(struct buf *out, const struct report_asked *asked,
                      const struct peer_change_reply *reply, const char *warning);
 

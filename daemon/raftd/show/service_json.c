@@ -39,7 +39,8 @@ static void put_standby_labels(struct jw *j, const struct service_record *r)
     jw_array_end(j);
 }
 
-/* A service that should run cannot be confirmed to do so without a leader. */
+/* Returns the state to display for a service. A service that should be running is shown as
+ * unconfirmed while there is no report from a leader. */
 static enum service_state state_of(const struct service_status *s, struct service_view v)
 {
     const bool was_fine =
@@ -68,7 +69,7 @@ void service_json_put(struct jw *j, const struct service_record *r, struct servi
     put_standbys(j, "failed_standbys", r, true);
     jw_str_or_null(j, "label", r->label);
     put_standby_labels(j, r);
-    /* Beside an outage, a failure from before that outage would be taken for its cause. */
+    /* During an outage, omit a failure from before it, which would be mistaken for its cause. */
     put_cause(j, s->at[since] == SERVICE_NEVER ? &r->last_failure : service_present_failure(r), v);
     jw_object_end(j);
 }

@@ -6,80 +6,106 @@
 #include "raftd/server/server.h"
 #include "raftd/show/report.h"
 
-/* application.c. Needs the members and the leader in `out`. */
+/* Fills out->application with the state of the applications. The members and the leader in `out`
+ * must be filled first. */
 void show_applications(const struct server *s, struct report_status *out);
-/* The leader's host, or another one if only that has an application. */
+/* Returns the host report (application counts and flags) of the leader. If the leader has no
+ * application, returns that of a member that has one. */
 struct peer_host show_application_host(const struct server *s);
-/* Appends a sentence if the application of `before` cannot or should not run on this next leader. */
+/* Appends a warning if the applications of the previous leader, whose host report is `before`,
+ * cannot or should not run on the new leader `id`. */
 void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host before,
                             struct buf *out);
-/* Appends a sentence if an application of the leader could run on no other voter, or if the
- * leadership would return for a priority. */
+/* Appends a warning if a step-down would stop an application because no other voter can run it, or
+ * if the leadership would return because of the leader's priority. */
 void show_warn_of_step_down(const struct server *s, struct buf *out);
 
-/* view.c: plain data for report.h. Strings are borrowed until the node's next turn. */
+/* Returns the leader's address, URI and name for the functions of report.h. As in all data that
+ * view.c collects, the strings are borrowed until the node's next turn. */
 struct report_leader show_leader(const struct server *s, const struct node_public *p);
 void show_members(const struct server *s, struct report_members *out);
-/* Removes what always changes, so watchers only get real changes. The start of a hand-over while
- * the leader still has its claim is no change either: reporting it would hand out one more
- * claim, for which the successor would have to wait. */
+/* Clears the fields of `p` that change all the time, so that watchers get only real changes. It
+ * also hides the start of a handover while the leader still has its claim, because reporting that
+ * would hand out one more claim, for which the successor would have to wait. */
 void show_steady(struct node_public *p);
-/* Call this with every state that leaves the process: a claim in it counts as told. */
+/* Records that a claim to lead was given to a client, if `p` contains one. Call this for every
+ * state that leaves the process. */
 void show_record_claim(struct server *s, const struct node_public *p);
-/* Without `shows_locks`, the problems of locks and jobs have no names. */
+/* Collects all data of `status` in `out`. If `shows_locks` is false, the problems of locks and jobs
+ * have no names. */
 void show_status(struct server *s, bool shows_locks, struct report_status *out);
-struct report_date show_date(int64_t seconds); /* since 1970 */
+/* Formats seconds since 1970 as an ISO 8601 time in UTC. */
+struct report_date show_date(int64_t seconds);
 void show_certs(const struct server *s, struct report_tls *out);
 
-/* problems.c. Completes a status with the problems and the verdict. */
+/* Scans for problems, and adds them and the cluster's health to the otherwise complete status
+ * `out`. */
 void show_problems(struct server *s, const struct lock_survey *locks, bool shows_locks,
                    struct report_status *out);
 
-/* look.c: after each turn. Twice a second it renews s->problems.list. */
+/* Refreshes s->problems.list, at most twice a second. Call it after each turn of the loop. */
 void show_look_turn(struct server *s);
 
-/* start.c. True until this process knows a leader and its report, or knows that there is none. */
+/* Returns true until this process knows a leader and has its report, or knows that there is no
+ * leader. */
 bool show_is_starting(struct server *s);
 
-/* overview.c: as struct monitor_ops describes them */
+/* These three implement the callbacks of struct monitor_ops for the overview and the history. */
 void show_overview(void *server, struct buf *out);
 void show_history(void *server, struct buf *out);
 uint64_t show_overview_mark(void *server);
-void show_overview_all(struct server *s, struct buf *out);      /* for a client with rights */
-void show_history_all(const struct server *s, struct buf *out); /* the same */
-/* One page of the locks. `from` is the first name, or NULL. */
+/* Appends the overview as JSON for a privileged client, with nothing hidden. */
+void show_overview_all(struct server *s, struct buf *out);
+/* Appends the history as JSON for a privileged client, with nothing hidden. */
+void show_history_all(const struct server *s, struct buf *out);
+/* Appends one page of the list of locks as JSON. `from` is the name to start at, or NULL for the
+ * first page. */
 void show_locks(struct server *s, bool has_rights, const struct blob *from, struct buf *out);
-/* False: the locks are hidden from this client. */
+/* Appends the history of the lock `name` as JSON. Returns false and appends nothing if locks are
+ * hidden from this client. */
 bool show_lock_history(const struct server *s, bool has_rights, struct cursor name,
                        struct buf *out);
 bool show_lock_history_public(void *server, struct cursor name, struct buf *out);
 
-/* past.c */
-void show_past_turn(struct server *s); /* after each look at the problems */
-/* These two add a field to the object at the end of `out`. `most` limits the ended problems of each rank. */
+/* Updates the history of problems from the current list, and logs those that began or ended. Call
+ * it after each scan. */
+void show_past_turn(struct server *s);
+/* These three add a list to the JSON object at the end of `out`: the past problems, the failures of
+ * services, and the audit records. `most` limits the number of ended problems of each rank. */
 void show_past_problems(const struct server *s, bool has_rights, uint32_t most, struct buf *out);
 void show_failures(const struct server *s, bool has_rights, struct buf *out);
 void show_orders(const struct server *s, bool has_rights, struct buf *out);
 
-/* lock_log_lines.c: after each turn. */
+/* Logs the locks whose holder has changed. Call it after each turn of the loop. */
 void show_lock_log_lines(struct server *s);
 
-/* log_lines.c: once at the start, and after each turn. */
+/* Records the node's initial state, with which later turns are compared, and sends the first status
+ * line to systemd. Call it once at the start. */
 void show_log_lines_begin(struct server *s);
-void show_status_line(struct server *s); /* gives systemd the status line */
+/* Sends systemd a status line with the node's state, term and leader. */
+void show_status_line(struct server *s);
+/* Logs and counts what this turn of the loop has changed. Call it after each turn. */
 void show_log_lines_turn(struct server *s, const struct node_out *out);
 
-/* holder_location.c: the answer of `lock-state`. `doubt` is that of shared_read.h. */
+/* Appends the JSON answer of `lock-state`, which says whether the lock is held through this node.
+ * `doubt` is NULL if this node's state is current, and otherwise says why that is unconfirmed (see
+ * shared_read.h). */
 void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
                      struct buf *out);
-void show_check_lock(void *server, struct monitor_call *call); /* monitor_ops.check_lock */
-void show_dns_query(void *server, struct dns_query *query);    /* dns_config.ask */
+/* Implements monitor_ops.check_lock: after a linearizable read, answers whether the lock is held
+ * through this node. */
+void show_check_lock(void *server, struct monitor_call *call);
+/* Implements dns_config.ask: after a linearizable read, answers a DNS query for the leader or for a
+ * lock's holder. */
+void show_dns_query(void *server, struct dns_query *query);
 
-/* web.c: all but `status` and `members`, which are commands. */
+/* Returns the callbacks of the [http] port, except those for `status` and `members`, which are
+ * commands. */
 struct monitor_ops show_web_ops(struct server *s);
-/* Appends the text of /readyz. False: the node is not ready. */
+/* Appends the text of /readyz. Returns true if the node is ready. */
 bool show_ready(void *server, bool verbose, struct buf *out);
-/* `with_names`: those of applications, and of locks and jobs if show_locks allows them. */
+/* Appends the text of /metrics. If `with_names` is true, it includes the series that name
+ * applications, and those that name locks and jobs if show_locks allows that. */
 void show_metrics(void *server, bool with_names, struct buf *out);
 
 #endif

@@ -1,11 +1,12 @@
-/* Has this process learned how its cluster is? Until then a bad verdict may only mean that dials,
- * heartbeats and reports are under way. So `status` marks the verdict, and raftctl asks again. */
+/* Decides whether this process is still learning the state of its cluster. During that time, bad
+ * health may only mean that connections, heartbeats and reports are under way, so `status` flags
+ * the health as `starting`, and raftctl asks again. */
 #include "raftd/show/show.h"
 
 #include "core/raft/membership.h"
 
 enum {
-    START_DIAL_MS = 3000,   /* a host that is down is silent for this long before a dial fails */
+    START_DIAL_MS = 3000,   /* how long it takes until a dial to a host that is down fails */
     START_OTHERS_MS = 1500, /* the other hosts may be restarted at the same time */
     START_TIMEOUTS = 3,     /* election timeouts, for an election after the dials */
 };
@@ -25,7 +26,8 @@ static bool may_find_leader(const struct server *s, const struct node_health *he
     return voters >= health->need || s->now < s->ready_at + START_OTHERS_MS;
 }
 
-/* Is this member silent, behind or without a link to this node, although it may well run? */
+/* Returns true if this node should still wait for the member: it may be running, but it is silent
+ * or has no link to this node, or it is this node and is catching up. */
 static bool is_awaited(const struct server *s, const struct node_member_health *m,
                        const struct mesh *mesh)
 {
@@ -58,7 +60,8 @@ static bool awaits_promotion(const struct server *s)
     return self && self->auto_promote;
 }
 
-/* A single founder listens for longer than dials take, and its election comes after that. */
+/* The wait is longer for a single founder, because it listens for longer than dials take, and its
+ * election comes after that. */
 bool show_is_starting(struct server *s)
 {
     struct node_public p;

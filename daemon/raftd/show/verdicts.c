@@ -41,7 +41,8 @@ static const struct {
     [VOTER_BETTER] = {"better", NULL},
 };
 
-/* The label is empty if the verdict has no application, or if this node does not know of it yet. */
+/* Returns the label of the application that the verdict on `m` is about. The label is empty if the
+ * verdict has no application, or if this node does not know that application yet. */
 static struct application_label subject_of(const struct report_members *all,
                                            const struct report_member *m)
 {

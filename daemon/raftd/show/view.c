@@ -13,7 +13,7 @@
 #include "core/state/permit.h"
 #include "raftd/show/show.h"
 
-/* What a member says of itself in its hello, or what this node knows of itself. */
+/* What a member reports about itself in its hello, or this node's own values. */
 struct words {
     const char *uri, *version;
     uint16_t protocol;
@@ -47,8 +47,9 @@ static void view_progress(const struct server *s, struct report_member *out)
     struct raft_peer_view peer;
 
     out->match_index = out->lag = out->contact_ms = REPORT_UNKNOWN;
-    /* A leader knows nothing of the log of a member that has not answered in its term. This node
-     * keeps its row, in which `raftctl wait` finds the end of the leader's log. */
+    /* A leader knows nothing about the log of a member that has not answered in its term. This
+     * node's own progress is always shown, because `raftctl wait` derives the end of the leader's
+     * log from it. */
     if (!node_member_progress(s->node, out->id, &peer) ||
         (!peer.contact && out->id != s->config->node_id)) {
         return;
@@ -112,7 +113,7 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .store = invited ? no_store : member->store,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
     view_progress(s, out);
-    if (!node_is_removed(s->node)) { /* the members refuse a removed node, so it cannot tell */
+    if (!node_is_removed(s->node)) { /* the members refuse a removed node, so it cannot know */
         view_health(health, out);
     }
     if (!out->connected) {
@@ -120,9 +121,9 @@ static void view_member(const struct server *s, const struct raft_member *member
     }
 }
 
-/* The members that `members` shows: the committed membership. After a restart, until there is a
- * leader, it is not known what is committed. Then it is the one in force, because operators need
- * it most in an outage. */
+/* Returns the membership that `members` shows, which is normally the committed one. After a
+ * restart, that is unknown until there is a leader, so the membership in force is returned, because
+ * operators need the list most during an outage. */
 static const struct raft_membership *membership_shown(const struct server *s)
 {
     const struct raft *r = node_raft(s->node);
@@ -179,8 +180,9 @@ static uint64_t resident_bytes(void)
                                                     : 0;
 }
 
-/* Before Linux 6.2 they have to be counted, which takes 1 ms per thousand. So many are counted
- * rarely. */
+/* Returns the number of open file descriptors. Before Linux 6.2 they have to be counted, which
+ * takes 1 ms per thousand, so `*until`, the time of the next count, is then postponed in
+ * proportion. */
 static uint64_t open_descriptors(mono_ms now, mono_ms *until)
 {
     struct stat st;
@@ -201,10 +203,11 @@ static uint64_t open_descriptors(mono_ms now, mono_ms *until)
     return count > 3 ? count - 3 : 0; /* ".", ".." and the directory itself */
 }
 
-/* Cached, because every local user may ask as often as they like. */
+/* Fills in the process's resident memory and number of open files. The values are cached, because
+ * every local user may ask at any rate. */
 static void view_process(mono_ms now, struct report_status *out)
 {
-    static uint64_t rss_bytes, fds, until; /* once for the process, whatever the server */
+    static uint64_t rss_bytes, fds, until; /* shared by all servers of the process */
 
     if (now >= until) {
         until = now + PROCESS_VIEW_MS;
@@ -270,7 +273,8 @@ static void view_disk(const struct server *s, struct report_status *out)
     out->state_max_bytes = s->config->state_max_bytes;
 }
 
-/* Only the status has this reason, because it explains no refused claim. */
+/* Appends to p->reason that the storage quota is full, if it is. Only `status` shows this reason,
+ * because it never explains a refused claim. */
 static void view_quota(const struct server *s, struct node_public *p)
 {
     struct buf reason = BUF_INIT;
@@ -312,7 +316,7 @@ static void view_data(const struct server *s, const struct lock_survey *survey,
     out->paused_locks = survey->paused;
 }
 
-/* Needs the members. */
+/* Fills out->maintenance if a member is in maintenance. out->members must be filled first. */
 static void view_maintenance(const struct server *s, struct report_status *out)
 {
     struct permit permit;

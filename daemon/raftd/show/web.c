@@ -1,4 +1,4 @@
-/* What this node shows over HTTP. */
+/* Implements the callbacks of the [http] port: readiness, the leader, health checks and metrics. */
 #include <inttypes.h>
 #include <sys/resource.h>
 
@@ -16,7 +16,8 @@ static const char *reason_or(const struct node_public *p, const char *otherwise)
     return p->reason[0] ? p->reason : otherwise;
 }
 
-/* Sets why each check fails, or NULL. Returns the first that fails; CHECKS: the node is ready. */
+/* Runs the readiness checks, and sets `why` to the reason for each that fails, or to NULL. Returns
+ * the index of the first failed check, or CHECKS if the node is ready. */
 static size_t check(const struct server *s, const struct node_public *p, const char *why[CHECKS])
 {
     size_t first = 0;
@@ -37,7 +38,8 @@ static size_t check(const struct server *s, const struct node_public *p, const c
     return first;
 }
 
-/* The first line says whether the node is ready, and if not, why. Then a line for each check. */
+/* The first line says whether the node is ready, and if not, why. With `verbose`, a line for each
+ * check follows. */
 bool show_ready(void *server, bool verbose, struct buf *out)
 {
     static const char *const names[CHECKS] = {"member", "leader", "disk", "running"};
@@ -71,7 +73,8 @@ static void put_ready(void *server, bool verbose, struct buf *out)
 
 static const char no_quorum[] = "no_quorum";
 
-/* Why no leader is known, as a word for programs; NULL: one is known. */
+/* Returns a stable word for programs that says why no leader is known, or NULL if a leader is
+ * known. */
 static const char *no_leader_word(const struct server *s, const struct node_public *p)
 {
     uint32_t need = membership_quorum(raft_membership(node_raft(s->node)));
@@ -102,8 +105,9 @@ static const char *no_leader_word(const struct server *s, const struct node_publ
     return node_voters_reachable(s->node, s->now) < need ? no_quorum : "electing";
 }
 
-/* Returns a hash of the part of /v1/leader that is equal on all members that follow one leader.
- * Members without a leader may be in different terms, so the term counts only as the fence. */
+/* Returns a hash of the part of /v1/leader that is equal on all members that follow the same
+ * leader. Members without a leader may be in different terms, so the term is included only as the
+ * fencing token. */
 static uint32_t leader_hash(const struct node_public *p, const struct report_web *web)
 {
     const struct node_public shared = {.leader = p->leader, .fence = p->fence};
@@ -116,8 +120,9 @@ static uint32_t leader_hash(const struct node_public *p, const struct report_web
     return (uint32_t)hash;
 }
 
-/* Covers all values that a client acts on, without those that always change. The member's own state
- * is not hashed, so that no collision can hide the end of its leadership. */
+/* Returns the ETag of /v1/leader. It covers all values that a client acts on, except those that
+ * change all the time. The member's own state is included without hashing, so that no collision can
+ * hide the end of its leadership. */
 static uint64_t etag_of(const struct server *s, const struct node_public *p,
                         const struct report_web *web)
 {
@@ -196,8 +201,9 @@ static double seconds(const struct timeval *t)
     return (double)t->tv_sec + (double)t->tv_usec / 1e6;
 }
 
-/* When raftd started, in seconds since 1970. The two clocks are not read at the same time, so
- * each result differs by some milliseconds. The first one is kept until the wall clock is set. */
+/* Returns when raftd started, in seconds since 1970. The two clocks are not read at the same
+ * instant, so each calculation differs by some milliseconds. The first result is therefore kept
+ * until the wall clock is set. */
 static double started_s(struct server *s)
 {
     uint64_t at = mono_wall_ms() - (mono_now_ms() - s->started);
@@ -233,7 +239,7 @@ void show_metrics(void *server, bool with_names, struct buf *out)
     };
     run_list_fill(&view.jobs);
     show_status(s, shows_locks, &view.status);
-    if (shows_locks) { /* after the status, which advances the records */
+    if (shows_locks) { /* after show_status(), which updates the service records */
         lock_survey_take(s->node, s->now, mono_wall_ms(), &view.locks);
         lock_survey_add_listed(s->node, s->now, mono_wall_ms(), &s->config->locks, &view.locks);
     }
@@ -249,7 +255,8 @@ static void put_metrics(void *server, struct buf *out)
     show_metrics(server, true, out);
 }
 
-/* HTTP does not tell the user, so a sidecar has no rights. */
+/* Registers a sidecar as an application of this node, and returns its handle, or NULL if the node
+ * refuses it. A sidecar is unprivileged, because HTTP does not identify the user. */
 static void *begin_sidecar(void *server, const char *name)
 {
     const struct server *s = server;
