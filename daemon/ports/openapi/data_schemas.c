@@ -1,4 +1,5 @@
-/* The answers of the [api] port. native/ and ports/api/v1_reply.c write them. */
+/* The schemas of the answers of the [api] port, which core/native and ports/api/v1_reply.c
+ * write. */
 #include "ports/openapi/schema.h"
 
 #define TTL FIELD("ttl_ms", F_INTEGER, "The TTL of the lease, which raftd may have rounded up.")

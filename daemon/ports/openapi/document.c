@@ -1,6 +1,7 @@
-/* raftd-openapi: prints the OpenAPI document of each port, as the C source behind documents.h.
+/* raftd-openapi: prints the OpenAPI document of each port, as C source that defines the variables
+ * of documents.h.
  *
- * In json_pack(), a value with `*` is left out if it is NULL. */
+ * In the formats of json_pack(), a value with `*` is left out if it is NULL. */
 #include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -20,7 +21,7 @@ static void append(json_t *array, json_t *value)
     rd_assert(json_array_append_new(array, value) == 0);
 }
 
-/* Adds the members of `more`, and frees it. */
+/* Adds the members of the JSON object `more` to `object`, frees `more`, and returns `object`. */
 static json_t *join(json_t *object, json_t *more)
 {
     rd_assert(json_object_update(object, more) == 0);
@@ -28,6 +29,7 @@ static json_t *join(json_t *object, json_t *more)
     return object;
 }
 
+/* Returns the array or object. If it is empty, frees it and returns NULL. */
 static json_t *unless_empty(json_t *value)
 {
     if (json_array_size(value) + json_object_size(value) > 0) {
@@ -49,7 +51,8 @@ static json_t *reference(const char *section, const char *name)
     return json_pack("{s:s+++}", "$ref", "#/components/", section, "/", name);
 }
 
-/* Its name in the object `parent`, which is "" at the top. NULL: it is in another object. */
+/* Returns the field's name relative to the object `parent`, which is "" for the top level. Returns
+ * NULL if the field is not directly in that object. */
 static const char *name_in(const char *parent, const struct flat_field *f)
 {
     size_t size = strlen(parent);
@@ -79,7 +82,7 @@ static json_t *type_of(const struct fields *all, const struct flat_field *f)
     unsigned type = f->type & F_TYPE;
     char value[SCHEMA_WORD_SIZE];
 
-    if (type == F_OBJECT) { /* $ref allows no description beside it, and allOf no null */
+    if (type == F_OBJECT) { /* $ref allows no description, and allOf allows no null */
         rd_assert(!f->of || !(f->type & F_NULL));
         return f->of ? json_pack("{s:[o]}", "allOf", reference("schemas", f->of))
                      : object_of(all, f->name);
@@ -155,7 +158,8 @@ static void add_plain(json_t *content, const char *type, json_t *help)
                   is_text ? NULL : "binary", "description", help));
 }
 
-/* Adds nothing if the forms name no schema. */
+/* Adds the media type `type` to `content`, with the schemas that are named in the space-separated
+ * `forms`. Adds nothing if they name no schema. */
 static void add_json(json_t *content, const char *type, const char *forms)
 {
     char form[SCHEMA_WORD_SIZE];
@@ -196,7 +200,8 @@ static json_t *content_of(const struct port *port, const struct http_outcome *ou
     return unless_empty(content);
 }
 
-/* Generators take the first type, and text is the easiest one to use. */
+/* Returns the OpenAPI description of a request body that contains `what`. text/plain comes first,
+ * because client generators take the first type and text is the easiest to use. */
 static json_t *request_body(const char *what)
 {
     json_t *content = json_object();
@@ -249,7 +254,8 @@ static bool has_status(const struct port *port, int status)
     return false;
 }
 
-/* One response for each status, with a line for each of its codes. A further line replaces it. */
+/* Returns the port's shared error responses: one for each HTTP status, whose description has a line
+ * for each error code. Each further code of a status replaces that response with a longer one. */
 static json_t *errors_of(const struct port *port)
 {
     struct http_outcome outcome = {.forms = port->failure, .help = port->other_errors};
@@ -345,7 +351,7 @@ static json_t *document_of(const struct port *port)
                              "description", port->help);
     json_t *servers = json_pack("[{s:s, s:s}]", "url", "/", "description",
                                 "The port that has served this document.");
-    /* `{}` says that a port may have no users. */
+    /* `{}` makes authentication optional, because a port may have no users configured. */
     json_t *security = json_pack(port->has_users ? "[{s:[]}, {s:[]}, {}]" : "[]", "basic", "token");
     json_t *components =
         json_pack("{s:o, s:o, s:o*}", "schemas", schemas_of(port), "responses", errors_of(port),

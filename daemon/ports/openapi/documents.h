@@ -1,4 +1,5 @@
-/* documents.h - the answer to /v1/openapi.json of each port. The build makes them (document.c). */
+/* documents.h - the answer to /v1/openapi.json for each port. document.c generates them during the
+ * build. */
 #ifndef RAFTD_PORTS_OPENAPI_DOCUMENTS_H
 #define RAFTD_PORTS_OPENAPI_DOCUMENTS_H
 

@@ -1,4 +1,5 @@
-/* The answers of the [http] port. raftd/show/ writes them. */
+/* The schemas of the answers of the [http] port, which raftd/show writes. The fields of `status`
+ * are in status_fields.h. */
 #include "ports/openapi/row_schemas.h"
 #include "ports/openapi/schema.h"
 

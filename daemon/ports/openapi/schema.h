@@ -1,7 +1,7 @@
-/* schema.h - the fields of the JSON under /v1/, for /v1/openapi.json and the manual.
+/* schema.h - describes the fields of the JSON under /v1/, for /v1/openapi.json and the manual.
  *
- * tests/apps/test_openapi.py compares them with real answers. Only programs of the build use this.
- * Threads: one. */
+ * tests/apps/test_openapi.py compares the descriptions with real answers. Only programs that run
+ * during the build use this file. Threads: one. */
 #ifndef RAFTD_PORTS_OPENAPI_SCHEMA_H
 #define RAFTD_PORTS_OPENAPI_SCHEMA_H
 
@@ -9,19 +9,19 @@
 
 #include "ports/http/operation.h"
 
-enum field_type { /* one of these */
+enum field_type { /* a field has exactly one of these types */
                   F_INTEGER,
-                  F_STRING, /* `of`: NULL, or its only values, with blanks between them */
+                  F_STRING, /* `of` is NULL, or lists the allowed values with spaces */
                   F_BOOLEAN,
                   F_BYTES,  /* as jw_bytes() writes them: NAME or NAME_base64 */
                   F_KEY,    /* a string, or an object with key_base64 */
                   F_NAMES,  /* an object with a string under any name */
-                  F_OBJECT, /* `of`: its schema. NULL: its fields follow, as NAME.FIELD */
-                  F_ALL_OF, /* no field, but all those of the schema `of` */
+                  F_OBJECT, /* `of` names its schema. If NULL, its fields follow as NAME.FIELD */
+                  F_ALL_OF, /* includes all fields of the schema `of` */
                   F_MOVE,   /* no field; see LIST_BEFORE() */
                   F_TYPE = 15,
 
-                  /* and any of these */
+                  /* flags that can be added to the type */
                   F_LIST = 16,
                   F_NULL = 32,
                   F_NULL_ITEMS = 64,
@@ -37,10 +37,10 @@ struct field {
 
 struct schema {
     const char *name, *help;
-    const struct field *fields; /* end at the name NULL */
+    const struct field *fields; /* terminated by an entry whose name is NULL */
 };
 
-/* For the tables. */
+/* These macros build the tables of schemas. */
 #define FIELDS(...)                                                                                \
     (const struct field[])                                                                         \
     {                                                                                              \
@@ -54,7 +54,7 @@ struct schema {
  * NULL. Without this, the documents list the fields in the order of their rows. */
 #define LIST_BEFORE(name, next) {name, F_MOVE, NULL, next},
 
-extern const struct schema data_schemas[], node_schemas[]; /* end at the name NULL */
+extern const struct schema data_schemas[], node_schemas[]; /* each ends with a NULL name */
 
 enum { SCHEMAS_MAX = 40 };
 
@@ -63,25 +63,30 @@ struct schemas {
     size_t count;
 };
 
-const struct schema *schema_find(const char *name); /* ends the program if there is none */
-/* Adds the schema and those that its fields refer to, unless they are there. */
+/* Returns the schema with this name. Exits the program if there is none. */
+const struct schema *schema_find(const char *name);
+/* Adds to `set` the schema and all schemas that its fields refer to, unless they are already in
+ * it. */
 void schemas_add(struct schemas *set, const struct schema *schema);
 
-/* Copies the next of the words, and moves behind it. False: there is none, or `*words` is NULL. */
 enum { SCHEMA_WORD_SIZE = 64 };
+/* Copies the next of the space-separated `*words` into `word`, and advances `*words` past it.
+ * Returns false if no word is left, or if `*words` is NULL. */
 bool schema_next_word(const char **words, char word[SCHEMA_WORD_SIZE]);
 
 enum { SCHEMA_FIELDS_MAX = 160 };
 
-struct fields { /* of one schema, as an answer has them */
+struct fields { /* the fields of one schema, flattened as they appear in an answer */
     struct flat_field {
         char name[SCHEMA_WORD_SIZE];
-        unsigned type; /* never F_ALL_OF. F_BYTES is only the field with base64 */
+        unsigned type; /* never F_ALL_OF or F_MOVE. F_BYTES is only used for NAME_base64 */
         char help[400];
         const char *of;
     } items[SCHEMA_FIELDS_MAX];
     size_t count;
 };
+/* Lists the schema's fields in `out`, with included schemas expanded, and with a NAME_base64 twin
+ * for each F_BYTES field. */
 void schema_fields(const struct schema *schema, struct fields *out);
 
 /* ---- port.c: the two HTTP ports, as their tables describe them ---- */
@@ -90,17 +95,21 @@ struct port {
     const char *name; /* its section in raftd.conf */
     const char *title, *help;
     http_operation_at *operation_at;
-    http_error_at *error_at;                  /* NULL: each outcome has its own help */
-    const char *other_errors, *events, *etag; /* help on these */
+    http_error_at *error_at; /* NULL: each outcome has its own help */
+    /* descriptions of other errors, events and the ETag */
+    const char *other_errors, *events, *etag;
     bool has_users, is_read_only;
     const char *failure; /* the schema of its errors */
 };
 
-extern const struct port ports[]; /* end at the name NULL */
+extern const struct port ports[]; /* terminated by an entry whose name is NULL */
 
-const struct port *port_find(const char *name); /* NULL: there is none */
-/* The schema of one of an outcome's forms. NULL: the form is a media type. */
+/* Returns the port with this name, or NULL if there is none. */
+const struct port *port_find(const char *name);
+/* Returns the schema that `form` names, which is one of the body formats of an HTTP outcome.
+ * Returns NULL if `form` is a media type. */
 const struct schema *port_schema(const char *form);
-struct schemas port_schemas(const struct port *port); /* all that its answers use */
+/* Returns all schemas that the port's answers use. */
+struct schemas port_schemas(const struct port *port);
 
 #endif
