@@ -160,8 +160,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: raftd, instance: old}
             exp_annotations:
-              summary: "An authority that raftd on old trusts expires in 9h 0m 0s"
-              description: "tls.md in raftd's documentation explains how to replace the authority while the cluster works. If the authority is no longer used, remove it from [tls] ca."
+              summary: "A CA that raftd on old trusts expires in 9h 0m 0s"
+              description: "tls.md in raftd's documentation explains how to replace the CA while the cluster works. If the CA is no longer used, remove it from [tls] ca."
       - eval_time: 34h
         alertname: RaftdAuthorityExpires
         exp_alerts: []
@@ -170,9 +170,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: raftd, instance: new}
             exp_annotations:
-              summary: "An authority that raftd on new trusts expires in 5h 0m 0s"
-              description: "tls.md in raftd's documentation explains how to replace the authority while the cluster works. If the authority is no longer used, remove it from [tls] ca."
+              summary: "A CA that raftd on new trusts expires in 5h 0m 0s"
+              description: "tls.md in raftd's documentation explains how to replace the CA while the cluster works. If the CA is no longer used, remove it from [tls] ca."
           - exp_labels: {severity: warning, job: raftd, instance: old}
             exp_annotations:
-              summary: "An authority that raftd on old trusts expires in 5h 0m 0s"
-              description: "tls.md in raftd's documentation explains how to replace the authority while the cluster works. If the authority is no longer used, remove it from [tls] ca."
+              summary: "A CA that raftd on old trusts expires in 5h 0m 0s"
+              description: "tls.md in raftd's documentation explains how to replace the CA while the cluster works. If the CA is no longer used, remove it from [tls] ca."

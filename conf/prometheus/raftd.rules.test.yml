@@ -197,8 +197,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: raftd, instance: a}
             exp_annotations:
-              summary: "An authority that raftd on a trusts expires in 10d 0h 0m 0s"
-              description: "tls.md in raftd's documentation explains how to replace the authority while the cluster works. If the authority is no longer used, remove it from [tls] ca."
+              summary: "A CA that raftd on a trusts expires in 10d 0h 0m 0s"
+              description: "tls.md in raftd's documentation explains how to replace the CA while the cluster works. If the CA is no longer used, remove it from [tls] ca."
 
   - name: a service loses its holders, another one restarts, and a job ends; node c is cut off
     interval: 30s

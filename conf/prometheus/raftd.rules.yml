@@ -342,8 +342,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'An authority that raftd on {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} trusts expires in {{ $value | humanizeDuration }}'
-          description: "tls.md in raftd's documentation explains how to replace the authority while the cluster works. If the authority is no longer used, remove it from [tls] ca."
+          summary: 'A CA that raftd on {{ range printf `instance:raftd_node_info:last{instance=%q}` $labels.instance | query }}{{ .Labels.member }} at {{ end }}{{ $labels.instance }} trusts expires in {{ $value | humanizeDuration }}'
+          description: "tls.md in raftd's documentation explains how to replace the CA while the cluster works. If the CA is no longer used, remove it from [tls] ca."
 
       # raftd has already waited for the delay of the problem. A node that is cut off has problems that the
       # cluster does not have, so those count only if no node works.

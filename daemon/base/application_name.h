@@ -14,8 +14,8 @@ enum {
 
 #define APPLICATION_NAME_RULE "a name has 1 to 255 ASCII letters, digits and signs of :_.-@\\"
 #define APPLICATION_NO_ROOM                                                                        \
-    "this member has too many names of applications: it takes 12, and 4 more of users with "       \
-    "rights or of [cluster] applications. Stop one, or give workers the same name"
+    "this member has too many names of applications: it takes 12, and 4 more of privileged users " \
+    "or of [cluster] applications. Stop one, or give workers the same name"
 
 /* Returns true if the text is a valid application name. Every name of a systemd unit is valid. */
 static inline bool application_is_name(const char *text, size_t size)

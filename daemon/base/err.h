@@ -23,9 +23,9 @@
     X(RD_EUNREACHABLE, 1013, "unreachable", 1, "does not answer")                                  \
     X(RD_EWRONG_CLUSTER, 1014, "wrong_cluster", 1, "belongs to another cluster")                   \
     X(RD_ENOT_EMPTY, 1015, "not_empty", 1, "has data already")                                     \
-    X(RD_ETRANSFER, 1016, "transfer_in_progress", 1, "a hand-over is under way")                   \
+    X(RD_ETRANSFER, 1016, "transfer_in_progress", 1, "a handover is under way")                    \
     X(RD_ENO_TARGET, 1017, "no_target", 1, "no voter can take over")                               \
-    X(RD_ETRANSFER_FAILED, 1018, "transfer_failed", 1, "the hand-over failed")                     \
+    X(RD_ETRANSFER_FAILED, 1018, "transfer_failed", 1, "the handover failed")                      \
     X(RD_EPERMISSION, 1019, "permission_denied", 8, "not permitted")                               \
     X(RD_ETOO_LARGE, 1020, "too_large", 1, "above a limit")                                        \
     X(RD_ENO_SPACE, 1021, "no_space", 1, "the quota or the disk is full")                          \

@@ -125,7 +125,7 @@ const struct option ctl_options[OPT_COUNT] = {
                      "the address that other members connect to (default: as configured, or as "
                      "in the backup)"},
     [OPT_FLOATING] = {"address", 0, OPTION_TEXT, "IP[/BITS][%IF]", 0, 0, NULL,
-                      "a floating address, which this host has only while it holds the lock; "
+                      "a virtual IP, which this host has only while it holds the lock; "
                       "can be repeated. 'dev IF' and 'label LABEL' may follow it",
                       KEY_FIXED},
     [OPT_INTERFACE] = {"interface", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
@@ -236,7 +236,7 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_ADVERTISE] = {"advertise", 0, OPTION_TEXT, "HOST[:PORT]", 0, 0, NULL,
                        "the address that other members connect to (default port 7400)"},
     [OPT_CA_KEY] = {"ca-key", 0, OPTION_TEXT, "FILE", 0, 0, NULL,
-                    "the key of the authority (default: tls/ca.key beside the configuration)"},
+                    "the key of the CA (default: tls/ca.key beside the configuration)"},
     [OPT_DAYS] = {"days", 0, OPTION_NUMBER, "N", 1, 7300, NULL,
                   "the node's certificate is valid for N days (default: 10 years)"},
     [OPT_REPLACE] =
@@ -245,9 +245,9 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_RENEW] = {"renew", 0, OPTION_FLAG, NULL, 0, 0, NULL,
                    "a new certificate for the member NAME; the cluster does not change"},
     [OPT_TRUST] = {"trust", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                   "the member NAME is to trust the authority of --ca-key, too"},
+                   "the member NAME is to trust the CA of --ca-key, too"},
     [OPT_TRUST_ONLY] = {"trust-only", 0, OPTION_FLAG, NULL, 0, 0, NULL,
-                        "the member NAME is to trust no other authority, and no node without TLS"},
+                        "the member NAME is to trust no other CA, and no node without TLS"},
     [OPT_HOST] = {"host", 0, OPTION_TEXT, "NAME[,...]", 0, 0, NULL,
                   "more names or IP addresses for the certificate, which HTTPS clients use"},
     [OPT_ALL] = {"all", 0, OPTION_FLAG, NULL, 0, 0, NULL,
@@ -294,9 +294,10 @@ static const struct {
     {"invite", OPT_FORCE,
      "with --replace: remove OLD after a short silence, and even if too few voters would answer"},
     {"join", OPT_FORCE,
-     "go on if this host lacks the invited address, if no member answers, if a renewed certificate "
+     "continue if this host lacks the invited address, if no member answers, if a renewed "
+     "certificate "
      "has fewer names, or if another member has not done the previous step of a change of the "
-     "authority"},
+     "CA"},
     {"new-authority", OPT_FORCE, "continue even if an earlier change of the CA is not finished"},
     {"new-authority", OPT_NAME, "the name of the cluster, if it has none yet"},
     {"maintain", OPT_CHECK,
@@ -304,7 +305,7 @@ static const struct {
     {"maintain", OPT_WAIT_TIMEOUT,
      "give up if the maintenance cannot begin by then (default: never)"},
     {"maintain", OPT_FORCE,
-     "warn of obstacles and go on. The command still waits for the permit, and for the jobs of "
+     "warn of obstacles and continue. The command still waits for the permit, and for the jobs of "
      "raftctl once"},
     {"maintain", OPT_CLEAN_UP, "for raftd-maintain.service: end the maintenance after a boot"},
     {"once", OPT_VALUE,

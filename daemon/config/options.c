@@ -165,7 +165,7 @@ const struct option option_table[OPTIONS] = {
      0, 65536, FIELD(http_max_watchers), OPTION_COUNT, 0},
     {"http", "https", "no",
      "yes: addresses speak only HTTPS (TLS 1.3), with the certificate of [tls]. Unix sockets "
-     "stay plain. Clients must trust an authority in tls.ca. They need no certificate of their "
+     "stay plain. Clients must trust a CA in tls.ca. They need no certificate of their "
      "own.",
      0, 0, FIELD(http_https), OPTION_YES_NO, OPTION_ACCESS},
     {"http", "show_locks", "",
@@ -194,7 +194,7 @@ const struct option option_table[OPTIONS] = {
      "an address beyond loopback, this key has to be set.",
      0, 0, FIELD(api_https), OPTION_YES_NO, OPTION_ACCESS},
     {"api", "client_ca", "",
-     "PEM file with authorities. With https, raftd accepts only clients with a certificate from "
+     "PEM file with CAs. With https, raftd accepts only clients with a certificate from "
      "one of them. A reload reads the file again.",
      0, 0, FIELD(api_client_ca), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_FILE | OPTION_ACCESS},
     {"api", "users", "",
@@ -228,7 +228,7 @@ const struct option option_table[OPTIONS] = {
 
     {"tls", "cert", "",
      "PEM file with the certificate of this node, followed by the intermediate certificates up "
-     "to the authority. It must be for the URI raftd://NAME/ID, with [cluster] name and [node] "
+     "to the CA. It must be for the URI raftd://NAME/ID, with [cluster] name and [node] "
      "id. Set cert, key and ca, or none of them. With them, members speak only mutual TLS 1.3, "
      "so all members must have them, unless optional is set. A reload reads the three files "
      "again.",
@@ -238,7 +238,7 @@ const struct option option_table[OPTIONS] = {
      "readable by every user.",
      0, 0, FIELD(tls_key), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE | OPTION_FILE},
     {"tls", "ca", "",
-     "PEM file with the authorities that sign the certificates of all members. A node is "
+     "PEM file with the CAs that sign the certificates of all members. A node is "
      "accepted if one of them has signed its certificate for a name of this cluster.",
      0, 0, FIELD(tls_ca), OPTION_TEXT, OPTION_EMPTY_OK | OPTION_RELOADABLE | OPTION_FILE},
     {"tls", "optional", "no",

@@ -76,15 +76,14 @@ struct words {
 static const struct words member_words = {
     .plain = "speaks no TLS; set [tls] there, or take it away here",
     .alpn = "speaks TLS, but not " TLS_ALPN,
-    .unknown_authority =
-        "refuses our certificate: the authority that signed it is not in tls.ca there",
+    .unknown_authority = "refuses our certificate: the CA that signed it is not in tls.ca there",
     .bad_certificate = "refuses our certificate: ",
 };
 
 static const struct words client_words = {
     .plain = "speaks no TLS; write https:// there, or set https = no here",
     .alpn = "speaks TLS, but not " TLS_ALPN_WEB,
-    .unknown_authority = "refuses our certificate: it does not know the authority; give it tls.ca "
+    .unknown_authority = "refuses our certificate: it does not know the CA; give it tls.ca "
                          "(curl: --cacert)",
     .bad_certificate =
         "refuses our certificate; is the host name that it asked for in there? It says: ",
@@ -122,7 +121,7 @@ static int refuse_authority(struct tls *t)
         t->signs.foreign = id_in(uri);
     }
     (void)snprintf(t->why, sizeof t->why,
-                   "shows a certificate that is not signed by an authority in %s%s%.120s",
+                   "shows a certificate that is not signed by a CA in %s%s%.120s",
                    t->end == TLS_SERVES ? "api.client_ca" : "tls.ca", uri[0] ? ", for " : "", uri);
     return -RD_ETLS;
 }

@@ -214,7 +214,7 @@ static int trust(SSL_CTX *ctx, const char *path, uint64_t *digest, struct buf *w
         return -RD_ECONFIG;
     }
     if (SSL_CTX_load_verify_file(ctx, path) != 1) {
-        return buf_fail(why, -RD_ECONFIG, "%s holds no certificate of an authority: %s", path,
+        return buf_fail(why, -RD_ECONFIG, "%s holds no certificate of a CA: %s", path,
                         openssl_reason());
     }
     return 0;
@@ -335,8 +335,8 @@ static int check_chain(const struct tls_context *x, const struct tls_files *file
                    "key usage has to name serverAuth and clientAuth",
                    files->cert);
     } else if (error != X509_V_OK) {
-        buf_printf(why, "the certificate in %s is not signed by an authority in %s: %s",
-                   files->cert, files->ca, X509_verify_cert_error_string(error));
+        buf_printf(why, "the certificate in %s is not signed by a CA in %s: %s", files->cert,
+                   files->ca, X509_verify_cert_error_string(error));
     }
     return error == X509_V_OK ? 0 : -RD_ECONFIG;
 }

@@ -209,7 +209,7 @@ bool tls_context_ignores_revocations(const struct tls_context *x, enum tls_file 
         return false;
     }
     buf_put_str(why, "raftd ignores the revocation list in this file, and admits the "
-                     "certificates on it. To shut them out, change to a new authority");
+                     "certificates on it. To shut them out, change to a new CA");
     return true;
 }
 
@@ -232,8 +232,8 @@ bool tls_context_has_needless_root(const struct tls_context *x, enum tls_file fi
         root = X509_self_signed(ca, 0) == 1 ? NULL : tls_issuer_of(ca, all);
         if (root) {
             put_subject("the file has ", ca, why);
-            put_subject(" and the authority above it, ", root, why);
-            buf_put_str(why, ", so raftd also admits what other authorities below that one sign. "
+            put_subject(" and the CA above it, ", root, why);
+            buf_put_str(why, ", so raftd also admits what other CAs below that one sign. "
                              "If that is not intended, delete the upper one from the file");
         }
     }

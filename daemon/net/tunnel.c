@@ -113,8 +113,7 @@ static void fail(struct tunnel *t, int code)
 static void check_client(struct tunnel *t)
 {
     if (!tls_is_accepted_by(t->tls, t->all->tls)) {
-        log_refused(
-            t, "has a certificate that has expired, or whose authority has left api.client_ca");
+        log_refused(t, "has a certificate that has expired, or whose CA has left api.client_ca");
         (void)shutdown(t->fd, SHUT_RDWR);
         enter(t, TUNNEL_BROKEN);
     }

@@ -145,7 +145,7 @@ static void judge_expiry(struct server *s)
     struct buf own = BUF_INIT, authority = BUF_INIT;
 
     if (v.is_last_day && f.last_authority.until <= f.own.until) {
-        put_end("its authority", f.last_authority.until, f.now, &own);
+        put_end("its CA", f.last_authority.until, f.now, &own);
     } else {
         put_end("its certificate", f.own.until, f.now, &own);
     }
@@ -153,7 +153,7 @@ static void judge_expiry(struct server *s)
         buf_printf(&own, ". The new certificate %s, so raftd does not load it by itself",
                    s->cert_files.obstacle);
     }
-    put_end("an authority in its tls.ca", f.first_authority.until, f.now, &authority);
+    put_end("a CA in its tls.ca", f.first_authority.until, f.now, &authority);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_EXPIRES, v.expires ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_LAST_DAY, v.is_last_day ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_AUTHORITY_EXPIRES,

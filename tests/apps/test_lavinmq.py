@@ -155,7 +155,7 @@ def test_the_hosts_take_turns_to_reboot(make_cluster):
             life = brokers.current[cluster.nodes.index(node)]
             life.halt(signal.SIGTERM)
             life.process.wait(60)
-            booted = boot(node).says("a contestant under 'lavinmq/leader/' is missing")
+            booted = boot(node).says("a candidate under 'lavinmq/leader/' is missing")
             brokers.restart(life)
             brokers.until(lambda: booted.process.poll() is not None, "the host is back")
             booted.ends(0, "this member is back")

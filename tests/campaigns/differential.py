@@ -3,7 +3,7 @@
 
 Each request goes to a random member. Status and JSON have to be equal, the order of fields included, except for
 the ids of cluster and member, the term, and the table Difference. Nothing here depends on time: no lease expires,
-and no contestant waits.
+and no candidate waits.
 
 Over gRPC, the client converts the same JSON with etcd's definitions. Answers, codes and texts have to be equal.
 """

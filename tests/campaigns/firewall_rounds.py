@@ -215,14 +215,14 @@ class FirewallRounds:
         return True
 
     def line_up(self, stack, node, name, ttl):
-        """A holder at this node, and a contestant that waits at another one. Each has its own control group."""
+        """A holder at this node, and a candidate that waits at another one. Each has its own control group."""
         def contestant(at):
             words = at.command("lock", name, "--ttl", ttl, "--", *WORK, as_json=False)
             return stack.enter_context(Contestant(stack.enter_context(cgroups.Group()), words))
         holder = contestant(node)
         assert holder.works(30), f"the lock {name} is not acquired"
         successor = contestant(self.random.choice(self.cluster.others(node)))
-        self.until(lambda: len(node.ok("list", f"{name}/")["kvs"]) == 2, f"a contestant waits for {name}")
+        self.until(lambda: len(node.ok("list", f"{name}/")["kvs"]) == 2, f"a candidate waits for {name}")
         return holder, successor
 
     def holder_round(self):

@@ -47,7 +47,7 @@ APPLICATIONS = {"mail": COMMAND, "mail/index": ("sh", "-c", "trap '' TERM; sleep
 
 
 class Application:
-    """One lock, its contestants, and the writes under it."""
+    """One lock, its candidates, and the writes under it."""
 
     def __init__(self, cluster: Cluster, name: str, seed: int) -> None:
         mark = uuid.uuid4().hex

@@ -62,7 +62,7 @@ class Lan:
                                              lock=name, prefix=[*prefix, *host.inside]))
 
     def in_lines(self):
-        """The number of contestants in any line. One that is outside has a lease without a key."""
+        """The number of candidates in any line. One that is outside has a lease without a key."""
         return sum(bool(lease["keys"]) for lease in self.node.ok("leases")["leases"])
 
     def pair(self, address, *options, prefix=()):

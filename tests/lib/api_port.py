@@ -1,4 +1,4 @@
-"""Requests of etcd's protocol on the [api] port: as bytes, and as contestants of an election."""
+"""Requests of etcd's protocol on the [api] port: as bytes, and as candidates of an election."""
 import http.client
 import json
 import re
@@ -54,7 +54,7 @@ def contestant(client, lease, path="election/campaign"):
     before = stored(client, f"e/{lease:x}")
     own = Client(client.address, client.headers)
     own.send(path, {"name": b64("e"), "lease": lease, "value": b64(f"v{lease}")})
-    wait_until(lambda: stored(client, f"e/{lease:x}") != before, 30, "the contestant has its key")
+    wait_until(lambda: stored(client, f"e/{lease:x}") != before, 30, "the candidate has its key")
     return own
 
 

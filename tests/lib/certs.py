@@ -35,7 +35,7 @@ ssl.SSLContext.sslsocket_class = Socket
 
 
 class Certs:
-    """A directory with an authority and the certificates of nodes, for one cluster name."""
+    """A directory with a CA and the certificates of nodes, for one cluster name."""
 
     def __init__(self, directory, cluster="test", ids="1,2,3,4"):
         self.dir = directory
@@ -59,7 +59,7 @@ class Certs:
             node.options.update(self.options(node.id, ca))
 
     def client(self, node_id=None, ca="ca.crt", alpn=ALPN, newest=ssl.TLSVersion.TLSv1_3):
-        """A TLS context with the certificate of this node. It checks the server's authority, not
+        """A TLS context with the certificate of this node. It checks the server's CA, not
         its name."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False

@@ -27,7 +27,7 @@ def contend(node: Node, name: str, value: str) -> str:
 
 
 def as_contestant(node: Node, command: str, name: str, lease: str, **fields: object) -> Any:
-    """Send one request of a contestant that yields. Returns the answer."""
+    """Send one request of a candidate that yields. Returns the answer."""
     with AdminSocket(node.sock) as admin:
         admin.send((command, {"key": name, "lease": int(lease, 16), "yields": True, **fields}))
         code, message, answer = admin.reply()

@@ -242,7 +242,7 @@ class Holder(NamedTuple):
                 if self.bystander:
                     stack.enter_context(Contestant(groups[0], WORK))
                 holder = stack.enter_context(Contestant(groups[0], words(first, name)))
-                assert holder.works(60), "the first contestant does not get the lock"
+                assert holder.works(60), "the first candidate does not get the lock"
                 successor = stack.enter_context(Contestant(groups[1], words(second, name)))
                 wait_until(lambda: len(client.ok("kv/range", line)["kvs"]) == 2, 60, "the successor waits", 0.01)
             time.sleep(0.1 + random.uniform(0, spread_s))

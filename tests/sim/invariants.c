@@ -54,19 +54,19 @@ const char *const sim_invariants[SIM_INVARIANTS + 1] = {
            "at one of them returns the keys as they were. A saved history is loaded exactly if "
            "it has the revision of the state.",
     [24] = "A founder writes an entry of version 2 directly after the membership.",
-    [25] = "A name never has two holders. A contestant wins only while its key exists and all "
+    [25] = "A name never has two holders. A candidate wins only while its key exists and all "
            "earlier keys are deleted, and after a leader has confirmed its lease. Fences grow in "
            "the order of the log.",
-    [26] = "A contestant does not sleep after its node has applied the entry that makes it the "
+    [26] = "A candidate does not sleep after its node has applied the entry that makes it the "
            "first in line or deletes its key, past the end of its wait, or for half the TTL of a "
            "lease that it renews. An attempt that leaves deletes a key that only it "
            "has put, and never the key of a later attempt. An attempt that gives up never deletes "
            "the holder's key. An attempt that does not win revokes its new lease.",
     [27] = "A follower whose disk hangs or is full does not block a name. If it cannot apply, it "
-           "stops renewing leases and ends its waiting calls, and the next contestant wins.",
+           "stops renewing leases and ends its waiting calls, and the next candidate wins.",
     [28] = "An evicted holder never works beside its successor. Its lease is not renewed, so the "
            "lock moves within one TTL of a steady leader.",
-    [29] = "After `recover` or `restore`, fences grow, no contestant of the outdated line wins or "
+    [29] = "After `recover` or `restore`, fences grow, no candidate of the outdated line wins or "
            "is renewed, and a client gets the lock. Only a holder that is not in that line may "
            "work beside a later one, until its last renewal ends.",
     [30] =

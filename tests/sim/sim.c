@@ -418,7 +418,7 @@ static void outlast_leases(struct sim *s, sim_us grace)
             (s->is_restless || elections == s->stats.elections) && wins == s->stats.wins;
 
         if (is_stuck && grants_have_ended(s)) {
-            sim_breaks(s, NULL, 26, "a contestant gets no answer after the faults");
+            sim_breaks(s, NULL, 26, "a candidate gets no answer after the faults");
         }
         if (is_stuck) {
             sim_breaks(s, NULL, 21, "a lease does not end after the faults");

@@ -51,7 +51,7 @@ def check_files(host: Host) -> None:
 
 
 def permissions(hosts: Hosts) -> str:
-    """Only root can read the authority's key. Another user may ask for the leader, but not write."""
+    """Only root can read the CA's key. Another user may ask for the leader, but not write."""
     for host in hosts:
         check_files(host)
     expect([host for host in hosts if (host.root / TLS[1:] / "ca.key").exists()] == hosts[:1], "only web1 has ca.key")

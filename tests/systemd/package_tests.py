@@ -122,7 +122,7 @@ def removal(hosts: Hosts) -> str:
     key = hosts[0].run("cat", "/etc/raftd/tls/ca.key")
     said = hosts[0].run("dpkg", "--purge", "raftd")
     aside = "".join(re.findall(r"/etc/raftd/tls\.purged-[\w-]+", said))
-    expect("authority" in said and hosts[0].run("cat", f"{aside}/ca.key") == key, said)
+    expect("CA" in said and hosts[0].run("cat", f"{aside}/ca.key") == key, said)
     expect(hosts[0].modes(aside, f"{aside}/ca.key") == ["root:root 700", "root:root 600"], "only root can read it")
     return f"removed, then purged; ca.key is in {aside}"
 

@@ -109,7 +109,7 @@ def rpm_upgrade(hosts: Hosts) -> str:
 
 
 def rpm_removal(hosts: Hosts) -> str:
-    """The host holds a lock, and has the authority's key. The new installation has no documentation."""
+    """The host holds a lock, and has the CA's key. The new installation has no documentation."""
     host = hosts[0]
     host.ctl("put", "kept", "v")
     for other in hosts[1:]:

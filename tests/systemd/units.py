@@ -72,7 +72,7 @@ def is_empty(host: Host) -> bool:
 
 
 def configure(hosts: Hosts, text: str) -> None:
-    """If the file changes, no contestant with the old one is left when the first new one starts."""
+    """If the file changes, no candidate with the old one is left when the first new one starts."""
     file = hosts[0].root / "etc/raftd/locks/db.conf"
     if file.exists() and file.read_text() == text:
         return

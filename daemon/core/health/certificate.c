@@ -53,7 +53,7 @@ const char *certificate_obstacle(const struct certificate_facts *f,
                                  const struct certificate_successor *next)
 {
     if (!next->has_same_signer) {
-        return "is of another authority";
+        return "is of another CA";
     }
     if (next->until <= f->own.until) {
         return "lasts no longer";

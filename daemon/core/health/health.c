@@ -337,8 +337,7 @@ static void find_no_returns(const struct health_facts *f, struct problem_list *l
 {
     const struct problem_draft all = {
         .code = PROBLEM_TLS_REFUSED,
-        .advice =
-            "Correct the clocks, or renew the certificates or the authority that have expired."};
+        .advice = "Correct the clocks, or renew the certificates or the CA that have expired."};
 
     MEMBER_EACH (m, f) {
         if (m->no_return && all_share(f, m->no_return)) {

@@ -152,19 +152,19 @@
     \
     X(TLS_REFUSED, "tls_refused", MEMBER, WARNING, 0, PROBLEM_DEGRADES, \
       "A member could make no new connection, because of a certificate's dates or its clock.", \
-      "Correct the clock of NAME, or renew the certificate or the authority that has expired.") \
+      "Correct the clock of NAME, or renew the certificate or the CA that has expired.") \
     X(CERTIFICATE_LAST_DAY, "certificate_last_day", MEMBER, CRITICAL, 0, 0, \
-      "The certificate of a member, or its authority, has expired, or has less than a day and less than a twelfth of its lifetime left.", \
-      "If NAME has a new certificate, run raftctl reload there. Otherwise run raftctl invite {NAME} --renew where the authority's key is, and give its output to raftctl join on NAME. If the authority expires, change that first.") \
+      "The certificate of a member, or its CA, has expired, or has less than a day and less than a twelfth of its lifetime left.", \
+      "If NAME has a new certificate, run raftctl reload there. Otherwise run raftctl invite {NAME} --renew where the CA's key is, and give its output to raftctl join on NAME. If the CA expires, change that first.") \
     X(CERTIFICATE_EXPIRES, "certificate_expires", MEMBER, WARNING, 0, 0, \
       "The certificate of a member has less than 14 days and less than a quarter of its lifetime left.", \
-      "Run raftctl invite {NAME} --renew where the authority's key is, and give its output to raftctl join on NAME. If you make certificates yourself, replace the files, and run raftctl reload there.") \
+      "Run raftctl invite {NAME} --renew where the CA's key is, and give its output to raftctl join on NAME. If you make certificates yourself, replace the files, and run raftctl reload there.") \
     X(CERTIFICATE_NOT_LOADED, "certificate_not_loaded", MEMBER, WARNING, 10, 0, \
       "The files of [tls] on a member are not the ones that raftd has loaded.", \
       "Run raftctl reload on NAME. If it refuses the files, correct what it names before raftd restarts.") \
     X(AUTHORITY_EXPIRES, "authority_expires", MEMBER, WARNING, 0, 0, \
-      "An authority that a member trusts has less than 30 days and less than a quarter of its lifetime left.", \
-      "Run raftctl new-authority on one member. Then give raftctl join on each member the output of raftctl invite with --trust, then with --renew, then with --trust-only: see \"Changing the authority\" in tls.md. If that authority is no longer used, remove it from tls.ca on NAME, and reload.")
+      "A CA that a member trusts has less than 30 days and less than a quarter of its lifetime left.", \
+      "Run raftctl new-authority on one member. Then give raftctl join on each member the output of raftctl invite with --trust, then with --renew, then with --trust-only: see \"Changing the authority\" in tls.md. If that CA is no longer used, remove it from tls.ca on NAME, and reload.")
 /* clang-format on */
 
 #endif

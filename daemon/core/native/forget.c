@@ -24,7 +24,7 @@ static void refuse(struct call *call, const char *what, uint32_t member)
         buf_printf(&place, " on %s", node_label(call->calls->config.node, member).text);
     }
     (void)snprintf(call->why, sizeof call->why,
-                   "the lock still has %s%s. First stop its contestants on all hosts, as by "
+                   "the lock still has %s%s. First stop its candidates on all hosts, as by "
                    "systemctl disable --now raftd-lock@NAME",
                    what, buf_str(&place));
     buf_done(&place);
@@ -44,7 +44,7 @@ static bool is_wanted(struct call *call)
     if (holder.lease) {
         refuse(call, "a holder", lock_marks_of(state, name, holder.lease).member);
     } else if (outsider) {
-        refuse(call, "a contestant outside its queue", outsider);
+        refuse(call, "a candidate outside its queue", outsider);
     }
     return holder.lease || outsider;
 }

@@ -482,7 +482,7 @@ static void evict_now(struct call *call)
     if (!r->force &&
         lock_marks_of(call_state(call), native_lock_name(call), holder.lease).is_stuck) {
         call_fail(call, -RD_EWOULD_LOSE_QUORUM,
-                  "the holder cannot stop its work, which would go on beside the next holder. "
+                  "the holder cannot stop its work, which would continue beside the next holder. "
                   "raftctl locks says what is left: end that. If nothing of it can do harm, use "
                   "raftctl evict --force");
         return;

@@ -142,7 +142,7 @@ static void no_lease_reason(const struct node *n, const struct raft_view *view, 
                             char *text, size_t size)
 {
     char slow[SLOWNESS_TEXT_SIZE];
-    const char *why = "a majority has not answered lately";
+    const char *why = "a majority has not answered recently";
 
     if (view->disk_stalled) {
         why = stall_text(n);

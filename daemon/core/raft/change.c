@@ -83,10 +83,11 @@ static int check_claims(const struct raft *r, const struct raft_change *c, struc
     if (c->kind != RAFT_CHANGE_PROMOTE || live <= lease) {
         return 0;
     }
-    return raft_refuse(why, -RD_ENOT_READY,
-                       "claims to lead that were told live for # ms, and a lease by the shortest "
-                       "election timeout of a member for # ms: try again",
-                       live, lease, 0);
+    return raft_refuse(
+        why, -RD_ENOT_READY,
+        "claims to lead that were granted last for # ms, and a lease by the shortest "
+        "election timeout of a member for # ms: try again",
+        live, lease, 0);
 }
 
 /* Refuses to promote a member that does not answer, even by force, because that would only raise

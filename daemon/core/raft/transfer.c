@@ -385,7 +385,7 @@ static void fail(struct raft *r, int code, const struct raft_reason *why)
         return;
     }
     if (sent) {
-        role_stand(r, "a hand-over failed, stands for a new term after term #", r->term);
+        role_stand(r, "a handover failed, stands for a new term after term #", r->term);
     }
 }
 

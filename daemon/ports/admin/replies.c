@@ -153,7 +153,7 @@ static void limit_unread_bytes(struct admin_conn *c)
 {
     count_unread_bytes(c);
     if (c->unread_bytes > 0 && c->admin->unread_bytes > ADMIN_ASK_UNREAD_MAX) {
-        log_closed(c, "its replies are not read, and those of users without rights take 64 MiB");
+        log_closed(c, "its replies are not read, and those of unprivileged users take 64 MiB");
         admin_conn_doom(c);
     }
 }

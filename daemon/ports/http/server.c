@@ -10,7 +10,7 @@
 #include "ports/http/internal.h"
 
 #define UNIX_PREFIX "unix:"
-#define PLAIN_TEXT "this port speaks HTTPS: ask https://, and trust the authority of [tls] ca\n"
+#define PLAIN_TEXT "this port speaks HTTPS: ask https://, and trust the CA of [tls] ca\n"
 #define PLAIN_ANSWER                                                                               \
     "HTTP/1.1 400 Bad Request\r\nCache-Control: no-store\r\nContent-Type: text/plain; "            \
     "charset=utf-8\r\nConnection: close\r\n\r\n" PLAIN_TEXT

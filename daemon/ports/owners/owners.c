@@ -390,7 +390,7 @@ static void log_revoked(struct owner *owner, const struct revocation *done)
 {
     static const char *const lines[] = {
         "revoked a lease before its TTL: no process is left in its control group",
-        "removed a waiting contestant: no process is left in its control group",
+        "removed a waiting candidate: no process is left in its control group",
         "released a lock: no process is left in the control group of its holder"};
     struct group *g = (struct group *)owner;
     struct buf name = BUF_INIT;

@@ -224,7 +224,7 @@ static int check_move(const struct wait *w, const json_t *before, struct ctl_err
                         buf_str(&name));
     } else if (has_moved) {
         ctl_warn("resume",
-                 "no contestant could take the lock on %s, so another host has taken the lock. "
+                 "no candidate could take the lock on %s, so another host has taken the lock. "
                  "That host may lack the work that was done in the pause",
                  buf_str(&name));
     }

@@ -171,7 +171,7 @@ static void put_bad_state(const struct look *l, struct buf *reason)
         buf_put_str(reason, l->state_why);
     }
     buf_put_str(reason, look_is_whole_log(l)
-                            ? "; the log is sound and holds all entries: raftd makes a new state "
+                            ? "; the log is intact and holds all entries: raftd makes a new state "
                               "from it"
                             : "; the log does not hold all entries: " RD_REBUILD_NODE);
 }

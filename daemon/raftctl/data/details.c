@@ -42,7 +42,7 @@ const char restore_details[] =
 const char check_details[] =
     "Reads the identity, the term and vote, each log entry with its checksum and chain, and "
     "the state with its digest. No raftd may use the data directory. Changes nothing. The exit "
-    "status is 0 if all of it is sound. It is 1 if something is damaged, or if the data has the "
+    "status is 0 if all of it is intact. It is 1 if something is damaged, or if the data has the "
     "format of another version; the output says what. Of several nodes, the newest is the one with "
     "the higher last_term, then the higher last_index.\n\n"
     "With FILE, it verifies that backup instead, as restore does. If FILE is -, the backup is read "

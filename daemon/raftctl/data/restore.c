@@ -123,7 +123,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
     buf_printf(&out,
                "%s: %" PRIu64 " key%s from %s, as of entry %" PRIu64
                "\ncluster %s, new: node %" PRIu32
-               " at %s is its only voter, and goes on with revision %" PRIu64
+               " at %s is its only voter, and continues with revision %" PRIu64
                ", term %" PRIu64 NUMBERS_EVICTED,
                f->data_dir, keys, keys == 1 ? "" : "s", p->file, f->at.index, cluster, f->self.id,
                f->self.address, revision, f->at.term);

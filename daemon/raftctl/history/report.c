@@ -354,7 +354,7 @@ static void write_all(struct report *r, const struct utsname *host)
     write_host(r, host);
     if (find_units(r)) {
         write_views(r);
-        write_list(r, "the units of applications with rights", r->units);
+        write_list(r, "the units of privileged applications", r->units);
     }
     write_settings(r);
     write_units(r);

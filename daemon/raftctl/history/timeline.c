@@ -79,7 +79,7 @@ static void put_result(const json_t *order, struct buf *out)
         buf_printf(out, "failed after %s with exit status %s%s%s", length_of(order, "took_ms").text,
                    answer_digits(order, "status").text, error ? ", " : "", error ? error : "");
     } else if (answer_says(order, "member_left")) {
-        buf_put_str(out, "that member has left the cluster, and has told no result");
+        buf_put_str(out, "that member has left the cluster, and has reported no result");
     } else {
         buf_put_str(out, "no result is known");
     }

@@ -274,7 +274,7 @@ void clients_put_worst(const struct clients *c, struct buf *out)
                         label[0] ? label : "an application of the leader");
     } else if (g->found.count < g->absence.before.count) {
         buf_printf(out, "a %s under '%s' is missing, or has not been renewed since the work",
-                   g->is_queue ? "contestant" : "key with a lease", g->name);
+                   g->is_queue ? "candidate" : "key with a lease", g->name);
     } else {
         buf_printf(out, "a key under '%s' has a new lease, which has not lasted for %s yet",
                    g->name, human_duration_text(min_u64(g->found.ttl_ms, ABSENCE_PROOF_MS)).text);

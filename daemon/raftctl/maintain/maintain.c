@@ -284,7 +284,7 @@ static void begin_work(struct run *r)
     }
     if (r->m.waives_exec) {
         ctl_warn("maintain",
-                 "the application has not lasted on this member either, so this command goes on");
+                 "the application has not lasted on this member either, so this command continues");
     }
     if (!r->m.has_check) {
         look_warn_without_check(&r->look);

@@ -122,7 +122,7 @@ static void put_failed(const struct look *l, struct buf *out)
     put_outage(l, out);
     buf_put_str(
         out, ", because it has failed on each voter that could take over. Repair such a voter with "
-             "raftctl maintain. If the cause is gone, start or restart the copy on that voter");
+             "raftctl maintain. If the cause is gone, start or restart the instance on that voter");
 }
 
 static void put_no_heir(const struct look *l, struct buf *out)
@@ -131,15 +131,15 @@ static void put_no_heir(const struct look *l, struct buf *out)
     buf_put_str(
         out, l->outlook.is_split
                  ? ", because no other voter has all applications. Start all of them on one voter"
-                 : ". Start a copy on another voter that is not drained");
+                 : ". Start an instance on another voter that is not drained");
 }
 
 static void put_no_rights(const struct look *l, struct buf *out)
 {
     put_outage(l, out);
-    buf_put_str(out,
-                ", unless the waiting copy of a user without rights is the same program. If it is "
-                "not, start a copy with rights on another voter");
+    buf_put_str(
+        out, ", unless the waiting instance of an unprivileged user is the same program. If it is "
+             "not, start a privileged instance on another voter");
 }
 
 static void put_stranded(const struct look *l, struct buf *out)
@@ -225,7 +225,7 @@ void look_warn_of_passed(struct look *l, uint32_t obstacles)
             text.size = 0;
             look_put_obstacle(l, o, &text);
             ctl_warn(d->inv->command->name, "%s%s",
-                     is_forced ? "going on because of --force: " : "", buf_str(&text));
+                     is_forced ? "continuing because of --force: " : "", buf_str(&text));
             l->passed |= obstacle_if(true, o);
         }
     }

@@ -162,7 +162,7 @@ int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_err
     } else if (code == 0 && holder) {
         code = ctl_printf(e,
                           "%s no longer has the permit, but is not undrained. While it has a "
-                          "drained contestant, other members go only with --force\n",
+                          "drained candidate, other members go only with --force\n",
                           word);
     } else if (code == 0) {
         code = ctl_printf(e, "no member is in maintenance\n");

@@ -30,7 +30,7 @@ static void add_ended_holders(const struct drain *d, json_t *warnings)
         if (row->state == DEPARTURE_STAYS && row->departure.was_held) {
             (void)json_array_append_new(
                 warnings, json_sprintf("%s: its client cannot be asked to move, so the work will "
-                                       "end it. Another member has a contestant",
+                                       "end it. Another member has a candidate",
                                        row->label));
         }
     }

@@ -101,7 +101,7 @@ static void warn_of_lone_client(struct take_out *t)
     if (directory) {
         warn(t,
              json_sprintf("only one client has keys with a lease under '%s'. If it uses the raftd "
-                          "of %s, its application stops. Start a second copy on another host",
+                          "of %s, its application stops. Start a second instance on another host",
                           directory, leaver(t).text));
     }
     clients_done(&clients);
@@ -116,7 +116,7 @@ void take_out_warn_of_last_copies(struct take_out *t)
             warn(t, json_sprintf("%s: loses its last standby. Start raftctl lock on another host",
                                  list->locks[i].label));
         } else if (listed_waits_only_on(&list->locks[i], t->machine.member)) {
-            warn(t, json_sprintf("%s: loses its only copy. Start raftctl lock on another host",
+            warn(t, json_sprintf("%s: loses its only instance. Start raftctl lock on another host",
                                  list->locks[i].label));
         }
     }
@@ -200,7 +200,7 @@ static void put_stuck(const struct take_out *t, struct buf *out)
             break;
         }
     }
-    buf_put_str(out, "After the removal, a second copy would start beside it");
+    buf_put_str(out, "After the removal, a second instance would start beside it");
 }
 
 static void put_unmoved(const struct take_out *t, struct buf *out)
@@ -217,7 +217,7 @@ static void put_unmoved(const struct take_out *t, struct buf *out)
     }
     buf_put_str(out, "the other voters have not shown that they can write without that member (");
     (void)verdict_of(t->cluster->status, out);
-    buf_printf(out, "). So %s has not moved, and a second copy could start beside its units",
+    buf_printf(out, "). So %s has not moved, and a second instance could start beside its units",
                label);
 }
 
@@ -239,7 +239,7 @@ static void warn_of_force(struct take_out *t, const struct refusal *refusal)
     struct buf text = BUF_INIT;
 
     refusal->put(t, &text);
-    warn(t, json_sprintf("going on because of --force: %s", buf_str(&text)));
+    warn(t, json_sprintf("continuing because of --force: %s", buf_str(&text)));
     buf_done(&text);
 }
 
@@ -347,7 +347,7 @@ void take_out_warn_of_authority(struct take_out *t)
         config_load(node_config_path(inv), NULL, 0, config, &ignored, NULL) == 0 &&
         config->node_id == t->machine.member && config->node_id == t->cluster->self &&
         authority_has_key(config->tls_ca, config->tls_cert, key)) {
-        warn(t, json_sprintf("this host has the authority's key, which invite needs. Copy %s to "
+        warn(t, json_sprintf("this host has the CA's key, which invite needs. Copy %s to "
                              "another member, and then delete it here",
                              key));
     }

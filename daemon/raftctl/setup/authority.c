@@ -159,7 +159,7 @@ int authority_make(const char *cluster, struct buf *cert, struct buf *key, struc
     }
     X509_free(made);
     EVP_PKEY_free(pair);
-    return is_made ? 0 : fail_in_openssl("an authority", e);
+    return is_made ? 0 : fail_in_openssl("a CA", e);
 }
 
 /* ---- An existing CA ---- */
@@ -202,7 +202,7 @@ static void find_chain(struct authority *a)
 }
 
 #define IF_CLOCK_IS_RIGHT                                                                          \
-    "If that is right, the authority has expired or was made with a wrong clock: replace it with " \
+    "If that is right, the CA has expired or was made with a wrong clock: replace it with "        \
     "raftctl new-authority"
 
 static int check_times(const struct authority *a, const char *key_path, struct ctl_error *e)
@@ -212,14 +212,14 @@ static int check_times(const struct authority *a, const char *key_path, struct c
         const ASN1_TIME *until = X509_get0_notAfter(a->chain[i]);
         if (!tls_is_future(until)) {
             return ctl_fail(e, -RD_EINVALID,
-                            "the authority of %s was valid from %s to %s, and the clock of this "
+                            "the CA of %s was valid from %s to %s, and the clock of this "
                             "host shows %s. " IF_CLOCK_IS_RIGHT,
                             key_path, pem_date(from).text, pem_date(until).text,
                             pem_date(NULL).text);
         }
         if (tls_is_future(from)) {
             return ctl_fail(e, -RD_EINVALID,
-                            "the authority of %s is not valid before %s, and the clock of this "
+                            "the CA of %s is not valid before %s, and the clock of this "
                             "host shows %s. " IF_CLOCK_IS_RIGHT,
                             key_path, pem_date(from).text, pem_date(NULL).text);
         }
@@ -248,7 +248,7 @@ static int take(struct authority *a, const char *ca_path, const struct buf *key,
     }
     if (!a->key) {
         return ctl_fail(e, -RD_EINVALID,
-                        "%s contains no private key in PEM format. Give the key of the authority "
+                        "%s contains no private key in PEM format. Give the key of the CA "
                         "with --ca-key",
                         key_path);
     }
@@ -258,8 +258,8 @@ static int take(struct authority *a, const char *ca_path, const struct buf *key,
     find_chain(a);
     if (a->chain_count == 0) {
         return ctl_fail(e, -RD_EINVALID,
-                        "%s is not the key of an authority in %s. Give the key of this cluster's "
-                        "authority with --ca-key",
+                        "%s is not the key of a CA in %s. Give the key of this cluster's "
+                        "CA with --ca-key",
                         key_path, ca_path);
     }
     return check_times(a, key_path, e);
@@ -488,7 +488,7 @@ int authority_issue(const struct authority *a, const struct authority_request *r
     /* An operator's own CA may not be in `ca`, have a weak key, or restrict the names. */
     if (code == 0 && !pem_is_usable(&node, e)) {
         return ctl_fail(e, e->code,
-                        "members would refuse a certificate of this authority: %s. See \"Your "
+                        "members would refuse a certificate of this CA: %s. See \"Your "
                         "own authority\" in docs/tls.md",
                         e->message);
     }

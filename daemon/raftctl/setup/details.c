@@ -5,7 +5,7 @@
 #define STOPS_IDLE "If an empty raftd runs here as a service, the command stops it first."
 
 const char init_details[] =
-    "Run this on the first host. It makes an authority and this node's "
+    "Run this on the first host. It makes a CA and this node's "
     "certificate in tls/ beside the configuration, adds the missing settings to that file, and "
     "makes the data directory. The node leads as soon as raftd starts. Add the other hosts with "
     "invite. " STOPS_IDLE " " CALLERS_DETAILS "\n\n"
@@ -13,8 +13,8 @@ const char init_details[] =
     "to the file. If a setting contradicts the command, or if the host has "
     "a certificate or data already, nothing changes. If the command was interrupted, repeat it. "
     "If the host is this node already, the command succeeds. " TELLS_CHANGE "\n\n"
-    "Only the caller can read the key of the authority. invite needs it and raftd does not, so you "
-    "can keep it elsewhere. The authority is valid for 20 years.\n\n"
+    "Only the caller can read the key of the CA. invite needs it and raftd does not, so you "
+    "can keep it elsewhere. The CA is valid for 20 years.\n\n"
     "Unless root sets up /etc/raftd/raftd.conf, the data directory and the socket are put beside "
     "the configuration, and [http] gets the node's port plus 80. So a normal user can run several "
     "nodes on one host, each in its own directory.";
@@ -35,7 +35,7 @@ const char invite_details[] =
     "because "
     "it has the certificate and the key of the new node. Only one host can join with it. That node "
     "becomes a voter when it has caught up.\n\n"
-    "The command needs the key of the authority, which is on the host that ran init. status shows "
+    "The command needs the key of the CA, which is on the host that ran init. status shows "
     "an open invitation, and remove-server withdraws it. If you repeat the command, you get a new "
     "invitation for the same member, also after the host has joined. " TELLS_CHANGE
     " The field silent says that this member does not answer, and learner that it gets no vote.\n\n"
@@ -67,21 +67,21 @@ const char join_details[] =
     "already, the command succeeds and changes nothing. " TELLS_CHANGE
     " Until raftd has started, an invitation "
     "with other "
-    "host names or authorities replaces the certificate and the key.\n\n"
+    "host names or CAs replaces the certificate and the key.\n\n"
     "With an invitation from invite --renew, it replaces the certificate and the key that [tls] "
     "names, and "
     "a running raftd uses them at once. A member without TLS gets the files and the settings, "
     "with optional = yes. With an invitation from --trust or --trust-only, join changes only the "
-    "file of the authorities. --trust-only also sets optional = no. join refuses such a step until "
+    "file of the CAs. --trust-only also sets optional = no. join refuses such a step until "
     "all other members have had the step before it.";
 
 const char join_examples[] = "  raftctl join && systemctl enable --now raftd\n"
                              "  raftctl join -c n2/raftd.conf < invitation.txt\n";
 
 const char new_authority_details[] =
-    "Run this on one member. It makes an authority, lets this member trust it, and prints the "
+    "Run this on one member. It makes a CA, lets this member trust it, and prints the "
     "commands that bring it to all members. No step needs a restart. The key of the former "
-    "authority is not needed; it is kept as ca.key.old1, or with a higher number. If an earlier "
+    "CA is not needed; it is kept as ca.key.old1, or with a higher number. If an earlier "
     "new-authority on this host has begun a change that is not finished, the command only prints "
     "the commands again.\n\n"
     "In a cluster without TLS, this member gets its certificate at once. It talks without TLS to "

@@ -148,8 +148,8 @@ static int open_authority(struct init *i, struct authority **out, struct ctl_err
         i->keeps_authority = s->is_unfinished && authority_open(&files, out, e) == 0;
         return i->keeps_authority ? 0
                                   : ctl_fail(e, -RD_ENOT_EMPTY,
-                                             "%s exists, and init does not overwrite the key of an "
-                                             "authority. Move it away, or name a new file with "
+                                             "%s exists, and init does not overwrite the key of a "
+                                             "CA. Move it away, or name a new file with "
                                              "--ca-key",
                                              i->ca_key_path);
     }

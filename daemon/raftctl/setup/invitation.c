@@ -229,7 +229,7 @@ int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_
     if (bytes.size > BYTES_MAX) {
         code = ctl_fail(e, -RD_EINVALID,
                         "the invitation would contain %zu bytes, the limit is %d. Keep only the "
-                        "authorities of this cluster in [tls] ca",
+                        "CAs of this cluster in [tls] ca",
                         bytes.size, BYTES_MAX);
     } else {
         put_line(&bytes, line);

@@ -323,8 +323,7 @@ static int set_aside(const struct join *j, struct ctl_error *e)
                  j->site->dir);
     } else if (code == 0) {
         ctl_note(j->ctl,
-                 "the invitation has other authorities; those of this host are kept as %s" ASIDE
-                 "*",
+                 "the invitation has other CAs; those of this host are kept as %s" ASIDE "*",
                  j->site->files[SITE_CA]);
     }
     return code;

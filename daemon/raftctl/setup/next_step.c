@@ -104,7 +104,7 @@ static void put_text(const struct site *s, const struct next_step *n, struct buf
     }
     if (n->is_changed && n->ca_key) {
         buf_printf(out,
-                   "\nAuthority key:  %s\nThat key is a secret, and each invitation needs it. Keep "
+                   "\nCA key:         %s\nThat key is a secret, and each invitation needs it. Keep "
                    "a copy in a safe place.",
                    n->ca_key);
     }

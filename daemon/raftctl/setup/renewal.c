@@ -109,7 +109,7 @@ static int read_files(struct renewal *r, struct ctl_error *e)
     }
     if (place_is_same(c->tls_ca, c->tls_cert) || place_is_same(c->tls_ca, c->tls_key)) {
         return ctl_fail(e, -RD_EINVALID,
-                        "a renewal replaces %s, which also has the authorities. Give them a file "
+                        "a renewal replaces %s, which also has the CAs. Give them a file "
                         "of their own, set ca in [tls] to it, and repeat the command",
                         c->tls_ca);
     }
@@ -124,13 +124,12 @@ static int check_certificate(const struct renewal *r, struct ctl_error *e)
     int code = 0;
 
     if (!certificate_is_signed_by(&r->in->cert, &r->ca)) {
-        code = ctl_fail(
-            e, -RD_EWRONG_CLUSTER,
-            "no authority in %s has signed the certificate in the invitation, so the "
-            "invitation may be of "
-            "another cluster. If the cluster has a new authority, first give raftctl join on "
-            "each member the output of: raftctl invite NAME --trust",
-            r->config.tls_ca);
+        code = ctl_fail(e, -RD_EWRONG_CLUSTER,
+                        "no CA in %s has signed the certificate in the invitation, so the "
+                        "invitation may be of "
+                        "another cluster. If the cluster has a new CA, first give raftctl join on "
+                        "each member the output of: raftctl invite NAME --trust",
+                        r->config.tls_ca);
     } else if (!r->force && certificate_lost_hosts(&r->cert, &r->in->cert, &lost)) {
         code = ctl_fail(e, -RD_EINVALID,
                         "the new certificate lacks names that %s has, and that HTTPS clients may "
@@ -257,7 +256,7 @@ static int require_tls(const struct renewal *r, struct ctl_error *e)
 static int refuse_without_certificate(const struct renewal *r, struct ctl_error *e)
 {
     return ctl_fail(e, -RD_ENOT_READY,
-                    "%s has no certificate of this authority yet. Nothing was changed. First give "
+                    "%s has no certificate of this CA yet. Nothing was changed. First give "
                     "raftctl join the output of: raftctl invite %" PRIu32 " --renew",
                     r->who, r->in->id);
 }
@@ -324,8 +323,8 @@ static void put_result(const struct renewal *r, struct buf *out)
         certificate_describe(&r->in->cert, out);
     } else {
         buf_printf(out, "%s trusts %s", r->who,
-                   r->in->kind == INVITATION_TRUST ? "this authority, too"
-                                                   : "only this authority, and requires TLS");
+                   r->in->kind == INVITATION_TRUST ? "this CA, too"
+                                                   : "only this CA, and requires TLS");
     }
     buf_put_str(out, r->is_reloaded       ? ".\nraftd uses it now."
                      : r->data.is_running ? ".\nraftd will use it after a restart."

@@ -54,13 +54,13 @@ int trust_check_trusted(struct ctl *ctl, const struct issuers *issuers, struct c
     }
     if (m->is_silent) {
         return ctl_fail(e, -RD_ENOT_READY,
-                        "%s does not answer, and did not trust the authority of the new "
+                        "%s does not answer, and did not trust the CA of the new "
                         "certificate when it last did. Nothing was changed. Start it, and give it "
                         "the step --trust. If it is dead or has had that step, add --force to join",
                         roster_label(m).text);
     }
     return ctl_fail(e, -RD_ENOT_READY,
-                    "%s does not trust the authority of the new certificate yet, and would refuse "
+                    "%s does not trust the CA of the new certificate yet, and would refuse "
                     "this node. Nothing was changed. First give raftctl join there the output of: "
                     "raftctl invite %s --trust",
                     roster_label(m).text, roster_word(m).text);
@@ -77,7 +77,7 @@ int trust_check_renewed(struct ctl *ctl, const struct issuers *issuers, struct c
     }
     if (m->is_silent || !m->tells_tls) {
         return ctl_fail(e, -RD_ENOT_READY,
-                        "%s %s, so it may have no certificate of this authority, and this node "
+                        "%s %s, so it may have no certificate of this CA, and this node "
                         "would refuse it. Nothing was changed. %s, or add --force to join",
                         roster_label(m).text,
                         m->is_silent ? "does not answer" : "has not reported its certificate",
@@ -85,7 +85,7 @@ int trust_check_renewed(struct ctl *ctl, const struct issuers *issuers, struct c
                                      : "Wait until it connects to this node");
     }
     return ctl_fail(e, -RD_ENOT_READY,
-                    "%s has no certificate of this authority yet, and this node would refuse it. "
+                    "%s has no certificate of this CA yet, and this node would refuse it. "
                     "Nothing was changed. First give raftctl join there the output of: raftctl "
                     "invite %s --renew",
                     roster_label(m).text, roster_word(m).text);

@@ -196,7 +196,7 @@ static void end_scrub(struct server *s)
     } else if (to_drop) {
         node_drop_damaged(s->node, to_drop);
     } else if (!found->verdict) {
-        log_info("store", "read the log and the state from the disk: they are sound",
+        log_info("store", "read the log and the state from the disk: they are intact",
                  LOG_U64("took_ms", s->now - f->scrub_began));
     }
 }

@@ -91,7 +91,7 @@ static void log_handover(struct server *s, const struct node_out *out)
 {
     if (out->handover.code) {
         s->counts.handovers_failed++;
-        log_warning("raft", "the hand-over failed", LOG_STR("why", out->handover.why),
+        log_warning("raft", "the handover failed", LOG_STR("why", out->handover.why),
                     LOG_ERR(out->handover.code));
     } else {
         s->counts.handovers++;

@@ -3,7 +3,7 @@
 #include "base/human.h"
 #include "raftd/show/row_writers.h"
 
-#define RESTART_THERE ". If the cause is gone, restart that waiting copy"
+#define RESTART_THERE ". If the cause is gone, restart that waiting instance"
 
 /* In a reason, @ is the member, $ the leader, # the application, and % the time that is left. */
 static const struct {
@@ -11,7 +11,7 @@ static const struct {
 } texts[VOTER_VERDICTS] = {
     [VOTER_LACKS] = {"lacks", "@ lacks #"},
     [VOTER_SUSPECT] = {"suspect", "@ is suspect after a loss of #" RESTART_THERE},
-    [VOTER_NO_RIGHTS] = {"no_rights", "the copy of # on @ is that of a user without rights"},
+    [VOTER_NO_RIGHTS] = {"no_rights", "the instance of # on @ is that of an unprivileged user"},
     [VOTER_LEARNER] = {"learner", "@ is a learner. To let it lead, run raftctl promote @"},
     [VOTER_SILENT] = {"silent", "@ does not answer"},
     [VOTER_UNABLE] = {"cannot_write", "@ cannot write, or has damaged files"},
@@ -30,10 +30,10 @@ static const struct {
     [VOTER_HAS_FAILED] = {"has_failed", "@ is suspect after a loss of #" RESTART_THERE},
     [VOTER_FAILED_AGAIN] = {"failed_again", "# failed on @ after the last return" RESTART_THERE},
     [VOTER_REPEATS_JOB] = {"repeats_job",
-                           "@ would run the finished job # again. Stop that waiting copy"},
+                           "@ would run the finished job # again. Stop that waiting instance"},
     [VOTER_UNKNOWN] = {"unknown", NULL},
     [VOTER_NO_BETTER] = {"no_better", NULL},
-    [VOTER_PACED] = {"paced", "moves for users without rights pause for another %"},
+    [VOTER_PACED] = {"paced", "moves for unprivileged users pause for another %"},
     [VOTER_PAUSES] = {"pauses", "frequent moves have delayed the next one for another %"},
     [VOTER_WAITS] = {"waits", "the move to @ waits for another %"},
     [VOTER_PREFERRED] = {"preferred", NULL},

@@ -108,7 +108,7 @@ static enum deadline_verdict take_lease(const struct step *x)
     if (a->ttl_ms >= *ttl_ms + 1000) { /* raftd has raised the TTL, and not just rounded it up */
         STEP_NOTE(
             x,
-            "the TTL is %s instead of %s, so that the lock outlasts an election. For a shorter "
+            "the TTL is %s instead of %s, so that the lock survives an election. For a shorter "
             "one, lower election_timeout in [raft] on all members to a quarter of it",
             human_duration_text(a->ttl_ms).text, human_duration_text(*ttl_ms).text);
     }

@@ -103,7 +103,7 @@ def test_the_end_of_a_group_moves_its_lock(brisk, new_group):
     holder, waiter, third, fourth = (named(node, new_group(), "db") for _ in range(4))
     waiter.group.kill()
     until_revoked(node, waiter)
-    until_logged(node, "removed a waiting contestant")
+    until_logged(node, "removed a waiting candidate")
     node.ok("evict", "--no-wait", "db")
     holder.group.remove()
     holder.group.make()  # as for a restarted unit

@@ -148,7 +148,7 @@ def test_all_holders_stop_at_the_same_time_and_the_lines_are_left(pair, start, t
     assert drain(a) == (0, {})
     a.ok("undrain")
     wait_until(lambda: all(lock["waiting"] for lock in a.ok("locks")["locks"] if lock["name"] != "y"), 30,
-               "the contestants enter again")
+               "the candidates enter again")
     assert {lock["member"] for lock in a.ok("locks")["locks"]} == {2}
 
 
@@ -188,7 +188,7 @@ def test_it_does_not_wait_for_a_stuck_holder(pair, start):
 def test_a_stuck_holder_is_evicted_only_by_force(api_node):
     noted(api_node, "m", STUCK, "data.mount is active")
     refused = api_node.ctl("evict", "m", "--no-wait")
-    assert refused.code == 6 and "would go on beside the next holder" in refused.message
+    assert refused.code == 6 and "would continue beside the next holder" in refused.message
     assert send(Client(api_node.api), "POST evictions/m").receive().status == 409
     assert "evicted" not in api_node.ok("holder", "m")
     api_node.ok("evict", "m", "--no-wait", "--force")
@@ -201,7 +201,7 @@ def test_a_transfer_can_follow_undrain_at_once(pair, start):
     waiting(start(b))
     drained = b.run("drain", text=True)
     assert drained.returncode == 0 and "Stop it" not in drained.stderr
-    wait_until(lambda: b.ok("locks")["locks"][0].get("unready"), 30, "the contestant is outside the queue")
+    wait_until(lambda: b.ok("locks")["locks"][0].get("unready"), 30, "the candidate is outside the queue")
     b.ok("undrain")
     a.ok("transfer", b.id, "--lock", "m", timeout="30s")
 

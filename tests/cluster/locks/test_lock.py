@@ -101,7 +101,7 @@ def test_a_lease_that_is_left_behind_is_named(node, start):
 def test_a_killed_raftctl_leaves_the_line(node, start):
     first, second, third = holding(start(node, command=STUBBORN), 3), waiting(start(node)), waiting(start(node))
     os.killpg(second.pid, signal.SIGKILL)
-    wait_until(lambda: len(leases(node)) == 2, 30, "the contestant has left the line")
+    wait_until(lambda: len(leases(node)) == 2, 30, "the candidate has left the line")
     lease = node.ok("holder", "m")["lease"]
     os.killpg(first.pid, signal.SIGKILL)
     holding(third)

@@ -69,7 +69,7 @@ def test_it_moves_on_a_switch_that_answers(site, switch, address):
 
 @pytest.mark.parametrize("address, in_table, pings", [(V4, 3, False), (V4, 2, True), (V4, 1, True), (V6, 3, False)])
 def test_a_host_behind_that_switch_holds_it_back(site, switch, address, in_table, pings):
-    """The table names that host, a previous holder, or the contestant itself."""
+    """The table names that host, a previous holder, or the candidate itself."""
     run(site, 3, f"ip address add {address}/{PREFIX[address]} dev eth3 {'nodad' * (address == V6)}; "
         + "; ".join(f"echo {int(not pings)} > /proc/sys/net/{path}" for path in
                     ("ipv4/icmp_echo_ignore_all", "ipv6/icmp/echo_ignore_all")))

@@ -330,7 +330,7 @@ def test_a_service_returns_to_the_line_and_pauses_after_failures(site):
 
 @pytest.mark.slow
 def test_a_preferred_host_gets_the_lock_after_30_s(members):
-    """The contestants of a second lock each prefer their own member, and must not take it from each other."""
+    """The candidates of a second lock each prefer their own member, and must not take it from each other."""
     for number in (1, 2):
         members.start(number, "--prefer", f"n{number}", command=("sleep", "1d"), name="own")
     members.enter(1, *ADDRESS, "--prefer", "n3")

@@ -1,4 +1,4 @@
-"""What `locks`, the metrics and systemd show of real contestants. test_lock_history.py has the rarer notes."""
+"""What `locks`, the metrics and systemd show of real candidates. test_lock_history.py has the rarer notes."""
 import re
 import subprocess
 

@@ -225,7 +225,7 @@ def test_a_unit_does_not_start_until_its_gate_can_be_written(hosts):
     a.inside = [*a.inside, "sh", "-c", 'mount -o remount,bind,ro /etc/systemd && exec "$@"', "sh"]
     job = a.lock()
     job.said("cannot write the gate", 30)
-    words = "m.conf: Read-only file system. It has to outlast a reboot: remount it writable until the gate exists"
+    words = "m.conf: Read-only file system. It has to survive a reboot: remount it writable until the gate exists"
     wait_until(lambda: words in str(a.node.ok("locks")), 10, "locks has the cause")
     assert not a.runs()
     subprocess.run(["nsenter", "--mount", "--target", str(a.process("exec-units")),

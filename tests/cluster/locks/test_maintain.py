@@ -341,10 +341,10 @@ def test_the_permit_stays_until_the_check_and_ready_pass(trio, serve, tmp_path):
     command.ends(0, "this member is back")
     removed = maintain(two, "--", "sh", "-c", f"kill -TERM -{copies[1].pid}; {until_file(tmp_path / 'gone')}")
     removed.says("running sh")
-    wait_until(lambda: not any(Scanner({copies[1].mark}).scan()), 30, "the contestant has ended")
+    wait_until(lambda: not any(Scanner({copies[1].mark}).scan()), 30, "the candidate has ended")
     (tmp_path / "gone").touch()
-    removed.says("queue of db: no contestant runs here")
-    Command(two, "undrain").ends(0, "not back in the queue of db: no contestant runs here")
+    removed.says("queue of db: no candidate runs here")
+    Command(two, "undrain").ends(0, "not back in the queue of db: no candidate runs here")
     removed.ends(0, "another command has ended the maintenance")
 
 
@@ -352,7 +352,7 @@ def test_a_plain_drain_counts_and_stays(trio, serve):
     one, two, _ = trio
     serve(*trio)
     one.ok("drain")
-    wait_until(lambda: "drained" in str(two.ok("locks")), 30, "the contestant says so")
+    wait_until(lambda: "drained" in str(two.ok("locks")), 30, "the candidate says so")
     waiting = maintain(two, "--", "true").says("waiting: n1 is drained")
     maintain(one, "--", "true").ends(0, "It stays drained")
     one.ok("undrain")

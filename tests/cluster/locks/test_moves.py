@@ -17,13 +17,13 @@ def test_a_lock_moves_to_the_chosen_member_and_no_other_program_starts(make_clus
         return start(node, command=("sh", "-c", f"echo $RAFTD_NODE_ID >>{log}; exec sleep 1d"))
 
     first = holding(contestant(a))
-    assert "no other contestant waits" in b.run("step-down", "--lock", "m", text=True).stderr
+    assert "no other candidate waits" in b.run("step-down", "--lock", "m", text=True).stderr
     second, third = waiting(contestant(b)), waiting(contestant(c))
     assert b.run("transfer", "n1", "--lock", "m", text=True).stdout == "m is held on n1 already\n"
     move = b.ok("transfer", "n3", "--lock", "m", timeout="30s")
     assert (move["from"]["fence"], move["to"]["member"]) == (first.fence, 3) and third.has_program()
     assert first.wait() == LOST and a.run("holder", "m", text=True).stdout.count("\ton n3 since 2") == 1
-    wait_until(lambda: a.ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed contestant waits again")
+    wait_until(lambda: a.ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed candidate waits again")
     assert a.ctl("step-down", "--lock", "m", "--fence", first.fence).error == "stale_fence"
     assert a.run("step-down", "--lock", "m", timeout="30s", text=True).stdout.startswith("m moved from n3 to n2 in ")
     assert third.wait() == LOST and holding(second).fence > move["to"]["fence"]
@@ -43,7 +43,7 @@ def test_a_release_passes_a_contestant_that_has_lost_its_raftd(make_cluster, sta
     first.signal(signal.SIGTERM)
     assert holding(third).fence > first.fence
     nodes["next"].start()
-    wait_until(lambda: nodes["third"].ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed contestant waits again")
+    wait_until(lambda: nodes["third"].ok("locks")["locks"][0]["waiting"] == 1, 30, "the passed candidate waits again")
     assert not second.commands()
     third.signal(signal.SIGTERM)
     assert holding(second).fence > third.fence

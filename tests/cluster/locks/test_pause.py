@@ -128,7 +128,7 @@ def test_stop_waits_for_the_holder_and_keeps_all_out(pair, start, tmp_path):
     assert said(b, "pause", "m", "--stop").startswith("m is paused and stopped: no host runs it")
     assert holder.wait() == LOST and "the lock is paused and stopped" in holder.err and not standby.commands()
     resumed = b.run("resume", "m", text=True)
-    assert resumed.stdout.startswith("m runs on n2") and "no contestant could take the lock on n1" in resumed.stderr
+    assert resumed.stdout.startswith("m runs on n2") and "no candidate could take the lock on n1" in resumed.stderr
 
 
 def test_after_a_stop_the_last_holder_goes_first(pair, start):

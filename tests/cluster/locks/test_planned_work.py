@@ -138,9 +138,9 @@ def test_a_client_that_cannot_be_asked_needs_a_contestant_elsewhere(api_trio, st
     with Client(one.api) as client:
         client.ok("/v1/locks/broker?ttl=1h")
     before = fences(one)
-    maintain(one, *AT_ONCE).ends(124, "broker: no contestant on another member could take over")
+    maintain(one, *AT_ONCE).ends(124, "broker: no candidate on another member could take over")
     assert fences(one) == before
-    maintain(one, "--force", "--", "true").ends(0, "going on because of --force: broker: no contestant")
+    maintain(one, "--force", "--", "true").ends(0, "continuing because of --force: broker: no candidate")
     noted(two, "broker", 0)
     for node in (one, two):
         maintain(node, "--force" if node is two else "-q", "--", "true").ends()
@@ -208,7 +208,7 @@ def test_standing_checks_run_before_and_after(trio, tmp_path):
     booted.ends(0, "this member is back")
     check.chmod(0o644)
     maintain(one, *AT_ONCE).ends(124, "is not executable")
-    maintain(one, "--force").ends(0, "going on because of --force: the check")
+    maintain(one, "--force").ends(0, "continuing because of --force: the check")
 
 
 def test_a_standing_check_that_cannot_be_found_fails(node, tmp_path):
@@ -456,9 +456,9 @@ def test_a_stuck_holder_keeps_its_member(trio, start):
     noted(three, "db", STUCK, "data.mount is active")
     wait_until(lambda: "data.mount" in str(one.ok("locks")), 30, "it is stuck")
     before = fences(one)
-    Command(one, "remove-server", "n3").ends(6, "data.mount is active. After the removal, a second copy would start")
+    Command(one, "remove-server", "n3").ends(6, "data.mount is active. After the removal, a second instance would start")
     assert fences(one) == before and members(one) == {1, 2, 3}
-    Command(one, "remove-server", "n3", "--force", "--timeout", "30s").ends(0, "going on because of --force: db")
+    Command(one, "remove-server", "n3", "--force", "--timeout", "30s").ends(0, "continuing because of --force: db")
 
 
 def test_units_that_have_not_stopped_keep_their_member(trio):
@@ -590,7 +590,7 @@ def test_the_advice_fits_the_state(trio, start, tmp_path):
     add_check(one, f"test ! -e {tmp_path}/broken")
     maintain(one, "--", "sh", "-c", f"touch {tmp_path}/broken; exit 1").ends(1)
     maintain(one, *AT_ONCE, "--", "true").ends(124, "If the command repairs that, use --force")
-    wait_until(lambda: "drained" in str(two.ok("locks")), 30, "the contestant says so")
+    wait_until(lambda: "drained" in str(two.ok("locks")), 30, "the candidate says so")
     assert "was in maintenance" not in maintain(two, "--dry-run").ends(1, "n1 is in maintenance").text
     Command(two, "demote", "n1", "--dry-run").ends(0, "the member can be demoted now")
     two.ok("remove-server", "n1", timeout="30s")

@@ -173,8 +173,8 @@ def test_it_warns_of_the_only_copy_of_a_free_lock(three, start):
     c.ok("drain")
     start(c)
     wait_until(lambda: any(lock.get("unready") for lock in a.ok("locks")["free_locks"]), 30, "it is outside")
-    assert "only copy" not in Command(a, "remove-server", b.id, "--dry-run").ends().text
-    assert "m: loses its only copy" in remove(a, c.id)[1]
+    assert "only instance" not in Command(a, "remove-server", b.id, "--dry-run").ends().text
+    assert "m: loses its only instance" in remove(a, c.id)[1]
 
 
 def test_it_warns_of_an_application_with_one_lease(three):

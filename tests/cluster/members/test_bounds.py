@@ -10,7 +10,7 @@ no descriptor is left        here, for each of the ports
 another uid changes things   test_access.py: test_data_and_changes_need_permission (with the log line),
                              test_refusals_do_not_flood_the_log
 certificates                 test_tls.py: test_a_dialler_is_refused, test_a_member_with_a_wrong_configuration: none,
-                             another authority, expired, another node, another cluster
+                             another CA, expired, another node, another cluster
 absurd numbers of a member   here; the rule in tests/golden/rule-an-absurd-term.txt
 
 test_peer_port.py has unknown processes that send a hello. test_api_bounds.py has the [api] port.

@@ -273,7 +273,7 @@ def test_a_copy_without_rights_is_no_standby_for_root(nodes, service):
         announce(stack, nodes[1], "web")
         for words in ["maintain"], ["drain"], ["demote", nodes[0].id], ["remove-server", nodes[0].id]:
             assert dry_run(nodes[0], *words) == {"no_rights": "warn"}
-        Command(nodes[0], "transfer", nodes[1].id).ends(0, "no copy of web with rights")
+        Command(nodes[0], "transfer", nodes[1].id).ends(0, "no instance of web with privileges")
 
 
 @pytest.mark.parametrize("standby", ["none", "sound", "dead", "without rights"])

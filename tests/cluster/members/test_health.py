@@ -85,7 +85,7 @@ def test_a_removed_leader_has_handed_over(brisk):
     leader.ok("remove-server", leader.id)
     wait_until(lambda: logged(leader, "handed over"), 5, "the hand-over is logged")
     wait_until(lambda: leader.status()["state"] == "removed", 5, "it is removed")
-    assert not logged(leader, "the hand-over failed")
+    assert not logged(leader, "the handover failed")
     metrics = leader.get("/metrics").text
     assert "\nraftd_handovers_total 1\n" in metrics and "\nraftd_handovers_failed_total 0\n" in metrics
     all_agree(brisk.others(leader), 1, "2 voters, tolerates no failure")

@@ -44,7 +44,7 @@ def test_each_entrance_gets_a_lock(make_cluster, way):
     with Client(node.api) as client:
         lease = int(client.ok("lease/grant", {"TTL": 60})["ID"])
         put = {"key": b64(f"m/{lease:x}"), "lease": lease}
-        assert client.call("kv/put", put).status != 200, "a service that registers is no contestant"
+        assert client.call("kv/put", put).status != 200, "a service that registers is no candidate"
         client.ok(*{
             "v1": ("/v1/locks/m?ttl=1h", b"me"),
             "lock": ("lock/lock", {"name": b64("m"), "lease": lease}),

@@ -84,7 +84,7 @@ def test_files_with_which_a_member_would_not_return(make_cluster, tmp_path):
     one = cluster.formed()[1]
     assert health_says(one, "healthy") == 0
     usual, port = one.options, one.address.split(":")[1]
-    for change, words in ((Certs(tmp_path / "other", ids="1").options(1), "is not signed by an authority"),
+    for change, words in ((Certs(tmp_path / "other", ids="1").options(1), "is not signed by a CA"),
                           (dict.fromkeys(usual, ""), "takes TLS only"),
                           ({"node.data_dir": cluster[2].data}, "is not the directory"),
                           ({"http.listen": cluster[2].http}, "http.listen: cannot listen"),

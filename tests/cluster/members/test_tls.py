@@ -99,14 +99,14 @@ def shake(node, context):
 
 
 def foreign(tmp_path):
-    """Another authority with the same names. Only its signatures differ."""
+    """Another CA with the same names. Only its signatures differ."""
     other = Certs(tmp_path / "other", ids="1")
     shutil.copy(other.path("ca.crt"), other.path("own.crt"))
     return other
 
 
 def with_ours(other, certs):
-    """A TLS context with a certificate of the other authority, which trusts our authority."""
+    """A TLS context with a certificate of the other CA, which trusts our CA."""
     shutil.copy(certs.path("ca.crt"), other.path("ca.crt"))
     return other.client(1)
 
@@ -119,13 +119,13 @@ def expired(certs):
 DIALLERS = {
     "no_certificate": (lambda certs, path: certs.client(), "shows no certificate"),
     "wrong_ca": (lambda certs, path: with_ours(foreign(path), certs),
-                 "shows a certificate that is not signed by an authority in tls.ca"),
+                 "shows a certificate that is not signed by a CA in tls.ca"),
     "expired": (lambda certs, path: expired(certs), "shows a certificate that has expired"),
     "tls_1_2": (lambda certs, path: certs.client(2, newest=ssl.TLSVersion.TLSv1_2), "speaks no TLS 1.3"),
     "no_alpn": (lambda certs, path: certs.client(2, alpn=None), "speaks TLS, but not raftd/1"),
     "other_alpn": (lambda certs, path: certs.client(2, alpn="h2"), "speaks TLS, but not raftd/1"),
     "they_refuse_us": (lambda certs, path: foreign(path).client(1),
-                       "refuses our certificate: the authority that signed it is not in tls.ca there"),
+                       "refuses our certificate: the CA that signed it is not in tls.ca there"),
 }
 
 
@@ -217,7 +217,7 @@ def test_a_thousand_idle_handshakes(secure, certs):
 def wrong_ca(node, certs, tmp_path):
     other = Certs(tmp_path / "other")
     other.use([node])
-    return "not signed by an authority in tls.ca", "authority that signed it is not in tls.ca there"
+    return "not signed by a CA in tls.ca", "CA that signed it is not in tls.ca there"
 
 
 def has_expired(node, certs, tmp_path):
@@ -372,7 +372,7 @@ def broken(certs, what):
         return "tls.cert", "cannot be read: No such file"
     if what == "no_pem":
         ca.write_text("nothing")
-        return "tls.ca", "holds no certificate of an authority"
+        return "tls.ca", "holds no certificate of a CA"
     if what == "directory":
         key.unlink()
         key.mkdir()
@@ -388,7 +388,7 @@ def broken(certs, what):
         shutil.copy(certs.path("2.crt"), cert)
         return "tls.cert", "shows the certificate of raftd://test/2, not of raftd://test/1"
     certs.make("2", "--new-ca")
-    return "tls.cert", "is not signed by an authority"
+    return "tls.cert", "is not signed by a CA"
 
 
 @pytest.mark.slow
@@ -443,7 +443,7 @@ def test_certificates_that_the_others_refuse_cost_one_link(secure, certs, tmp_pa
     for name in old:
         os.replace(other.path(name), certs.path(name))
     leader.ok("reload")
-    said(leader, mark, "net: no link .*is not signed by an authority")
+    said(leader, mark, "net: no link .*is not signed by a CA")
     end = time.monotonic() + 3 * SLOWDOWN
     wait_until(lambda: time.monotonic() > end, 10, "there was time for several renewals")
     assert leader.logged_since(mark).count("link dialled again") == 1
@@ -501,12 +501,12 @@ def test_all_certificates_are_changed_under_load(secure, certs):
     mark = secure[1].log_mark()
     old.load_verify_locations(certs.path("ca.crt"))
     assert isinstance(shake(secure[1], old), ssl.SSLError)
-    said(secure[1], mark, "not signed by an authority in tls.ca")
+    said(secure[1], mark, "not signed by a CA in tls.ca")
 
 
 @pytest.mark.slow
 def test_a_node_without_a_new_certificate_loses_its_links(secure, certs):
-    """A node has no certificate of the new authority. The others close its links in both directions,
+    """A node has no certificate of the new CA. The others close its links in both directions,
     and do not wait 30 s for it to return."""
     shutil.copy(certs.path("ca.crt"), certs.path("trusted.crt"))
     if secure.leader() is secure[3]:

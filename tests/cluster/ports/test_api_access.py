@@ -220,9 +220,9 @@ def test_https(make_cluster, tmp_path):
     grant(client, 1, 2)
     client.ok("lock/lock", {"name": b64("e"), "lease": 1})
     waiting.send("lock/lock", {"name": b64("e"), "lease": 2})
-    wait_until(lambda: stored(client, "e/2"), 30, "the contestant waits")
+    wait_until(lambda: stored(client, "e/2"), 30, "the candidate waits")
     waiting.close()
-    wait_until(lambda: not stored(client, "e/2"), 30, "the contestant has left")
+    wait_until(lambda: not stored(client, "e/2"), 30, "the candidate has left")
     client.ok("kv/put", named("k", value=b64("v" * 1000)))
 
     # This write waits for 20 ms, so the stop usually comes before its answer.

@@ -69,7 +69,7 @@ def test_without_a_leader(make_cluster):
     assert not select.select([patient.connection.sock], [], [], 0)[0]
     cluster[2].start()
     assert patient.receive().obj["result"]["TTL"] == "3600"
-    assert stored(client, "e/2"), "a contestant that was cut keeps its place"
+    assert stored(client, "e/2"), "a candidate that was cut keeps its place"
 
     cluster[2].kill()
     wait_until(lambda: health(client) == 503, 30, "the node has no leader")

@@ -158,7 +158,7 @@ def test_other_clients_are_refused(one):
         assert (code, status) == (0, 400) and body.startswith("this port speaks HTTPS")
     lines = [x for x in one.logged_since(mark).splitlines() if "HTTPS connection refused" in x]
     assert [re.search('why="([^";]*)', x)[1] for x in lines] == [
-        "refuses our certificate: it does not know the authority", "speaks no TLS 1.3", "speaks no TLS"], lines
+        "refuses our certificate: it does not know the CA", "speaks no TLS 1.3", "speaks no TLS"], lines
     assert "write https:// there, or set https = no here" in lines[2]
     assert metrics(one)["raftd_http_tls_refused_total"] == 7
     assert curl(one, "/livez")[:2] == (0, 200)
@@ -206,7 +206,7 @@ def test_clients_that_leave(one):
 
 @pytest.fixture(name="sidecars")
 def _sidecars(tmp_path, monkeypatch):
-    """Starts sidecar.py and sidecar.sh, which trust one authority. On a busy machine, a new curl needs more time for
+    """Starts sidecar.py and sidecar.sh, which trust one CA. On a busy machine, a new curl needs more time for
     TLS than the 2 s that sidecar.sh gives it. So its curl gets a second limit, which replaces the first."""
     patient = tmp_path / "curl"
     patient.write_text(f'#!/bin/sh\nexec {shutil.which("curl")} "$@" --max-time {20 * SLOWDOWN:g}\n')

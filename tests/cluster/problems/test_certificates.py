@@ -134,7 +134,7 @@ def test_an_agent_renews_the_files_and_does_not_reload(make_cluster, certs):
 
 
 def test_the_successor_is_loaded_in_time_on_all_ports(make_cluster, tmp_path):
-    """The agent switches a link to a new directory, in which both files of authorities are new, too."""
+    """The agent switches a link to a new directory, in which both files of CAs are new, too."""
     old, clients, strangers = (Certs(tmp_path / name, ids="1,2,3") for name in ("old", "clients", "strangers"))
     redate(old.path("1"), HOUR)
     shutil.copy(clients.path("ca.crt"), old.path("clients.crt"))
@@ -179,7 +179,7 @@ def test_files_that_raftd_does_not_load_by_itself(make_cluster, certs, tmp_path)
         certs.path("1.crt").write_bytes(source.path(f"{name}.crt").read_bytes()[:size])
 
     offer(other)
-    await_words(node, "certificate_last_day", "The new certificate is of another authority")
+    await_words(node, "certificate_last_day", "The new certificate is of another CA")
     offer(successor)
     await_words(node, "certificate_last_day", "lacks host names of the old one")
     successor.make("1,2", "--host", "192.0.2.1")

@@ -18,7 +18,7 @@ from recovery_steps import run
 from small_disk import put_data_on
 
 AT_ONCE = {"RAFTD_TEST_SCRUB_MS": "200"}
-SOUND = "they are sound"
+SOUND = "they are intact"
 DROPPED = "cannot be trusted, but the state on disk has it"
 NEEDLE = b"a value that the disk will damage"
 SAVE, = blocks("Lost or damaged files")

@@ -1,4 +1,4 @@
-"""The life of an authority: TLS is switched on, the authority changes, and an organisation brings its own."""
+"""The life of a CA: TLS is switched on, the CA changes, and an organisation brings its own."""
 import concurrent.futures
 import http.client
 import re
@@ -106,7 +106,7 @@ def test_the_first_year_by_the_manual(make_cluster, start):
                 for step in steps("tls.md", heading):
                     sh(cluster, step)
                     load.goes_on()
-                wait_until(lambda: len(reported(cluster, "trusts")) == 1, 30, "all trust one authority")
+                wait_until(lambda: len(reported(cluster, "trusts")) == 1, 30, "all trust one CA")
                 authorities.append((cluster[3].dir / "tls/ca.crt").read_text())
                 (cluster[1].dir / "tls/ca.key").unlink()
             change_secret(cluster, asking)
@@ -155,7 +155,7 @@ def test_a_step_that_is_too_early_is_refused(make_cluster):
     assert "web3 (node 3) does not answer" in step(cluster, "--trust-only", 1, expect=1)
     step(cluster, "--trust-only", 1, more="--force")
     assert "is not finished" in sh(cluster, "raftctl new-authority")
-    assert "several authorities are trusted by web2" in cluster[1].run("status", text=True).stdout
+    assert "several CAs are trusted by web2" in cluster[1].run("status", text=True).stdout
     step(cluster, "--trust-only", 2, more="--force")
     wait_until(lambda: len(cluster[1].status()["members"][1]["trusts"]) == 1, 30, "web2 has reported its last step")
     assert "is not finished" in sh(cluster, "raftctl new-authority"), "web3 is silent, and still behind"
@@ -165,8 +165,8 @@ def test_a_step_that_is_too_early_is_refused(make_cluster):
 
     sh(cluster, "cp n1/tls/ca.key.old1 n2/tls/ca.key")
     for host in ("", "ssh web2"):
-        assert "has the authority's key" not in sh(cluster, f"{host} raftctl remove-server web2 --dry-run || true")
-    assert "this host has the authority's key" in sh(cluster, "raftctl remove-server web1")
+        assert "has the CA's key" not in sh(cluster, f"{host} raftctl remove-server web2 --dry-run || true")
+    assert "this host has the CA's key" in sh(cluster, "raftctl remove-server web1")
 
 
 @pytest.mark.no_sanitizer("libfaketime has to be the first library of raftctl")
@@ -236,10 +236,10 @@ def test_an_intermediate_admits_only_what_it_has_signed(member):
 
 
 def test_an_intermediate_is_replaced(member):
-    """The file has the root and then the authority with the key, as after the first step of a change."""
+    """The file has the root and then the CA with the key, as after the first step of a change."""
     sh(member.cluster, "mkdir n1/tls; cp ours.key n1/tls/ca.key; cat root.crt ours.crt >n1/tls/ca.crt")
     member.options["tls.ca"] = member.dir / "tls/ca.crt"
-    assert "The key of the new authority is" in sh(member.cluster.formed(), "raftctl new-authority")
+    assert "The key of the new CA is" in sh(member.cluster.formed(), "raftctl new-authority")
 
 
 def test_doubtful_files_get_a_warning(member):

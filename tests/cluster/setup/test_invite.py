@@ -165,7 +165,7 @@ def test_mistakes_change_nothing(first, single):
             (["web2", "192.0.2.2"], 1, "uses loopback"),
             (["web9", "--renew"], 7, "raftctl members"),
             (["web2", free, "--ca-key", first.dir / "none"], 7, "where raftctl init ran"),
-            (["web2", free, "--ca-key", first.tls / "node.key"], 1, "is not the key of an authority"),
+            (["web2", free, "--ca-key", first.tls / "node.key"], 1, "is not the key of a CA"),
             (["web2", free, "--ca-key", first.tls / "ca.crt"], 1, "no private key")]:
         assert expected in refused(first, "invite", *words, status=status)
     assert "add-server" in refused(single[1], "invite", "web2", free)

@@ -448,7 +448,7 @@ def test_raftd_does_not_start_before_the_last_step(make_cluster):
 
 
 def test_init_does_not_complete_a_join(first):
-    """The first host has lost its data, and still has the authority's key."""
+    """The first host has lost its data, and still has the CA's key."""
     node = host(first.cluster)
     line = invite(first, node)
     node.tls.mkdir()

@@ -232,7 +232,7 @@ def test_the_keys_with_a_lease_that_come_back_are_named(single, command):
         rest = "and 2 more: after the start, raftctl leases lists them\nPatroni"
         assert "\n  ".join([*names, rest]) in preview.stderr
     answer = json.loads(run("--json"))
-    assert (answer["leased_keys"], answer["leased_keys_count"]) == (names, 12), "the contestant is the last one"
+    assert (answer["leased_keys"], answer["leased_keys_count"]) == (names, 12), "the candidate is the last one"
     said = run()
     assert "\n  ".join(["an earlier leader:", *names, "and 2 more"]) in said and "\n12 keys with a lease come" in said
     assert recovery_page.blocks(re.search(r'Patroni.* follow "(.*)" in man raftd-recovery', said)[1])

@@ -254,7 +254,7 @@ def restore(cluster: Cluster, on_new_hosts: bool = False) -> None:
 STORIES: list[tuple[str, str, Callable[[Cluster], None]]] = [
     ("Making backups", "by the timer, to a file and to a pipe", backups),
     ("Rebuilding a node", "a lost disk", lost_disk),
-    ("Rebuilding a node", "without the authority's key", lost_disk_without_the_key),
+    ("Rebuilding a node", "without the CA's key", lost_disk_without_the_key),
     ("Rebuilding a node", "a reinstalled host", reinstalled_host),
     ("Restore from a backup", "on the same hosts", restore),
     ("Restore from a backup", "on new hosts", lambda cluster: restore(cluster, on_new_hosts=True)),

@@ -13,7 +13,7 @@ ALL = (*ASKED, "lavinmq", "patroni")
 
 MAINTAIN = f"raftctl maintain --wait-timeout {15 * SLOWDOWN:g}s"
 STOP_BROKER = "systemctl stop 'lavinmq*'"  # it knows only its own member
-BROKER_STAYS = ("lavinmq/leader: cannot move", "lavinmq/leader: a contestant still waits here")
+BROKER_STAYS = ("lavinmq/leader: cannot move", "lavinmq/leader: a candidate still waits here")
 STOP_RAFTD = "systemctl --quiet disable --now raftd-api.socket raftd"
 RUNS_NEW_FILES = ("sh -c 'for unit in raftd raftd-lock@store; do "
                   "readlink /proc/$(systemctl show -P MainPID $unit)/exe | grep -v deleted || exit; done'")

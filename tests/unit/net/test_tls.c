@@ -279,7 +279,7 @@ static void dials_a_node_that_does_not_know_our_authority(void **state)
     SSL_CTX_set_cert_store(f.ctx, X509_STORE_new());
     far_start(&f, TLS_ACCEPTS);
     assert_true(far_shake(&f) != 1);
-    until(&s.w, trouble_has(&s, "refuses our certificate: the authority that signed it"));
+    until(&s.w, trouble_has(&s, "refuses our certificate: the CA that signed it"));
     /* A TCP connection alone does not reset the wait. */
     assert_true(stage_link(&s)->backoff_ms > NET_BACKOFF_MIN_MS);
     far_done(&f);

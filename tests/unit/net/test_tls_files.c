@@ -85,7 +85,7 @@ static void files_that_cannot_be_used(void **state)
     refused("1.crt", "locked.key", "ca.crt", TLS_KEY, "is protected by a password");
     refused("1.crt", "open.key", "ca.crt", TLS_KEY, "may be read or written by every user");
     refused("1.crt", "1.key", "none", TLS_CA, "cannot be read: No such file");
-    refused("1.crt", "1.key", "text", TLS_CA, "holds no certificate of an authority");
+    refused("1.crt", "1.key", "text", TLS_CA, "holds no certificate of a CA");
 }
 
 static void certificates_that_do_not_fit(void **state)
@@ -104,8 +104,8 @@ static void certificates_that_do_not_fit(void **state)
     refused("one", "1.key", "ca.crt", TLS_CERT, "has to name serverAuth and clientAuth");
     refused("nameless", "1.key", "ca.crt", TLS_CERT, "shows a certificate without a name");
     refused("two", "1.key", "ca.crt", TLS_CERT, "shows a certificate without a name");
-    refused("1.crt", "1.key", "o.crt", TLS_CERT, "is not signed by an authority in");
-    refused("o.crt", "o.key", "ca.crt", TLS_CERT, "is not signed by an authority in");
+    refused("1.crt", "1.key", "o.crt", TLS_CERT, "is not signed by a CA in");
+    refused("o.crt", "o.key", "ca.crt", TLS_CERT, "is not signed by a CA in");
     run("cp 1.crt kept; cp also 1.crt"); /* other names in the certificate do not matter */
     tls_context_unref(certs_context(1));
     run("cp kept 1.crt; cat ca.crt o.crt >bundle");

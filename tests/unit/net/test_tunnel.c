@@ -484,7 +484,7 @@ static void clients_that_are_refused(void **state)
         {set_tls_1_2, "speaks no TLS 1.3"},
         {set_other_protocol, "speaks TLS, but not http/1.1"},
         {set_costly_group, "breaks TLS: "},
-        {set_no_authority, "it does not know the authority; give it tls.ca (curl: --cacert)"},
+        {set_no_authority, "it does not know the CA; give it tls.ca (curl: --cacert)"},
     };
     struct rig *r = *state;
 

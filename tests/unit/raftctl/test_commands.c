@@ -250,7 +250,7 @@ static void keys(void **state)
     expect("list", 0, "a\t2\nb\t\n-c\t-d\n", NULL);
     expect("list a", 0, "a\t2\n", NULL);
     expect("list --limit 3", 0, "a\t2\nb\t\n-c\t-d\n", NULL);
-    expect("list --limit 2", 0, "a\t2\nb\t\n", "more keys follow: go on with --from -c\n");
+    expect("list --limit 2", 0, "a\t2\nb\t\n", "more keys follow: continue with --from -c\n");
     expect("list --limit 2 -q", 0, "a\t2\nb\t\n", NULL);
     expect("list zz", 0, "", "no keys begin with zz");
     expect("list zz --json", 0, "{\"revision\":4,\"kvs\":[]}\n", NULL);

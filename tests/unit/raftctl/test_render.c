@@ -96,7 +96,7 @@ static void status_is_one_screen(void **state)
         "log       committed 18231, applied 18230, holds 8231..18232, revision 9120\n"
         "disk      ok, commit p50 0.4ms, p99 1.4ms, free 5.0 GiB, reserved 1.5 MiB\n"
         "data      3.0 KiB of 2.0 MiB, log 512 B, state 3.0 GiB\n"
-        "tls       on, certificate expires in 1 day, authority EXPIRED\n"
+        "tls       on, certificate expires in 1 day, CA EXPIRED\n"
         "http      https://127.0.0.1:7480, unix:/run/raftd/http.sock\n"
         "api       0.0.0.0:2379  for clients http://10.0.0.2:2379\n"
         "dns       127.0.0.1:53\n"

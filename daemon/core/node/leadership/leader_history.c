@@ -38,7 +38,7 @@ static const struct {
     [LEADER_HISTORY_HANDED_AND_LEFT] = {"hand_over", "# handed over and disconnected"},
     [LEADER_HISTORY_HANDED_LOW] = {"hand_over", "# handed over; its disk space was low"},
     [LEADER_HISTORY_HANDED_STALLED] = {"hand_over", "# handed over; its disk was stalled"},
-    [LEADER_HISTORY_NOT_HANDED] = {"hand_over_failed", "a hand-over by # failed"},
+    [LEADER_HISTORY_NOT_HANDED] = {"hand_over_failed", "a handover by # failed"},
     [LEADER_HISTORY_GONE] = {"leader_lost", "# disconnected, and could not be dialled"},
 };
 

@@ -126,9 +126,9 @@ static void a_move_without_a_suitable_contestant_changes_nothing(void **state)
     desk_open(state, 3, 2);
     assert_refused(TO(0), -RD_ENOT_FOUND, "no holder");
     enter(1, 1, true, LONG_S);
-    assert_refused(TO(0), -RD_ENO_TARGET, "no other contestant waits, so");
+    assert_refused(TO(0), -RD_ENO_TARGET, "no other candidate waits, so");
     enter(2, 2, false, LONG_S);
-    assert_refused(TO(3), -RD_ENO_TARGET, "no other contestant waits on ");
+    assert_refused(TO(3), -RD_ENO_TARGET, "no other candidate waits on ");
     assert_refused(TO(9), -RD_ENOT_FOUND, "node 9 is not a member");
     assert_refused((struct admin_request){.text = "web9"}, -RD_ENOT_FOUND,
                    "no member has the name 'web9'");

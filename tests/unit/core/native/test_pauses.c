@@ -140,7 +140,7 @@ static void a_refusal_changes_nothing(void **state)
     enter(1, 2, NOTE_AWARE);
     refused(NATIVE_PAUSE, NOTHING, -RD_ENO_TARGET, "is a client that cannot pause");
     enter(2, 3, 0);
-    refused(NATIVE_PAUSE, STOP, -RD_ENO_TARGET, "a waiting contestant (lease 2, on ");
+    refused(NATIVE_PAUSE, STOP, -RD_ENO_TARGET, "a waiting candidate (lease 2, on ");
     (void)ask(NATIVE_REVOKE, SAYS(2, 0));
     (void)ask(NATIVE_UNLOCK, SAYS(1, 0));
     (void)ask(NATIVE_NOTE, SAYS(1, 0));

@@ -59,7 +59,7 @@ static void a_leader_that_is_cut_off_gives_no_advice(void **state)
 
     grow(&g);
     silence_others(&g, true);
-    assert_true(says_within(&g, 1, "a majority has not answered lately", 1000));
+    assert_true(says_within(&g, 1, "a majority has not answered recently", 1000));
     rig_done(&g);
 }
 

@@ -33,7 +33,7 @@ argument_specs:
             The role refuses a cluster or a package that is older than the previous release.
       raftd_ca_key:
         description:
-          - The first run stores the key of the authority in this file on the controller. The default is C(ca.key) beside the inventory.
+          - The first run stores the key of the CA in this file on the controller. The default is C(ca.key) beside the inventory.
           - New hosts need that key. Keep it secret, for example with ansible-vault.
       raftd_certificate_names:
         type: list

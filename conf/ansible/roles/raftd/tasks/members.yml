@@ -10,7 +10,7 @@
   register: raftd_init
   changed_when: raftd_init.rc == 0 and (raftd_init.stdout | from_json).changed
 
-- name: Keep the key of the authority on the controller
+- name: Keep the key of the CA on the controller
   when: raftd_ca_key is not exists
   no_log: true
   block:
