@@ -129,12 +129,12 @@ struct blob *lock_value(const struct invocation *inv, const char *value)
  * reference to the lock's value. */
 static int supervise_lock(struct loop_plan *plan, struct ctl_error *e)
 {
-    int code = lock_name_read(plan->inv->args[0], &plan->contestant.name, e);
+    int code = lock_name_read(plan->inv->args[0], &plan->candidate.name, e);
     if (code == 0 && !plan->inv->set[OPT_DRY_RUN]) {
         code = without_usage(loop_run(plan, e), e);
     }
-    blob_unref(plan->contestant.name);
-    blob_unref(plan->contestant.value);
+    blob_unref(plan->candidate.name);
+    blob_unref(plan->candidate.value);
     return code;
 }
 
@@ -146,7 +146,7 @@ int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resourc
 
     quiet.quiet = true;
     loop_plan_add(&plan, record);
-    plan.contestant.value = lock_value(inv, NULL);
+    plan.candidate.value = lock_value(inv, NULL);
     return result_of(supervise_lock(&plan, e), e);
 }
 
@@ -217,7 +217,7 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
 /* Fills `out` with a hash and a text that describe the lock's addresses, units and --attach, so
  * that raftd can compare hosts. The hash ignores order, interfaces and prefix lengths. The text
  * keeps the order. */
-static void describe_setup(struct holding *h, struct contestant_facts *out)
+static void describe_setup(struct holding *h, struct candidate_facts *out)
 {
     out->setup = 0;
     for (uint32_t i = 0; i < h->addresses.count; i++) {
@@ -314,7 +314,7 @@ static void tune(void *holding)
     struct holding *h = holding;
     const struct invocation *inv = &h->inv;
     const bool is_service = inv->set[OPT_LOCK_FILE] || h->service.dir;
-    struct contestant_facts *facts = &h->plan.contestant;
+    struct candidate_facts *facts = &h->plan.candidate;
     struct blob *old = facts->value;
     struct blob *value =
         lock_value(inv, h->addresses.count ? cidr_text(&h->addresses.items[0].cidr).text : NULL);
@@ -359,7 +359,7 @@ static int hold(struct holding *h, struct ctl_error *e)
     add_resources(h, plan);
     plan->settings.prefer_ms = PREFER_MS;
     plan->settings.follows_start = inv->set[OPT_ATTACH];
-    describe_setup(h, &plan->contestant);
+    describe_setup(h, &plan->candidate);
     if (inv->set[OPT_CLEAN_UP]) {
         (void)units_parse_hex_id(inv->text[OPT_LEASE], &plan->left.lease);
         plan->left.revision = inv->number[OPT_FENCE];
@@ -478,7 +478,7 @@ static int try_out(struct holding *h, struct ctl_error *e)
     if (code) {
         return code;
     }
-    dry_run_compare(&h->ctl, &h->inv, &h->plan.contestant);
+    dry_run_compare(&h->ctl, &h->inv, &h->plan.candidate);
     return dry_run_report(&h->ctl, &h->inv, h->units.names.text + h->units.names.companions, e);
 }
 

@@ -17,7 +17,7 @@ enum { ASK_MS = 1500 };
 /* Asks raftd for the lock's holder. Returns the answer, which the caller owns, or NULL if the lock
  * is free or raftd has not answered. */
 static json_t *ask_for_holder(const struct ctl *ctl, const struct invocation *inv,
-                              const struct contestant_facts *lock)
+                              const struct candidate_facts *lock)
 {
     static struct ctl_error ignored; /* too large for the stack */
     struct admin_request request = {.note_flags = lock->note_flags};
@@ -35,7 +35,7 @@ static json_t *ask_for_holder(const struct ctl *ctl, const struct invocation *in
 }
 
 void dry_run_compare(const struct ctl *ctl, struct invocation *inv,
-                     const struct contestant_facts *lock)
+                     const struct candidate_facts *lock)
 {
     const enum option_id blamed = inv->set[OPT_LOCK_FILE] ? OPT_LOCK_FILE : OPT_DRY_RUN;
     json_t *holder = ask_for_holder(ctl, inv, lock);

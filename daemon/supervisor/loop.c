@@ -203,9 +203,9 @@ static void apply_reload(struct loop *l)
                                           .consults = next->settings.consults,
                                           .has_ready = next->settings.has_ready,
                                           .has_new_value =
-                                              next->contestant.value != l->link.lock.value};
+                                              next->candidate.value != l->link.lock.value};
 
-    l->link.lock = next->contestant;
+    l->link.lock = next->candidate;
     l->link.told_preferred = false;
     uplink_set_label(&l->link, options_label(l->plan.inv));
     l->plan.service->is_outdated = true;
@@ -348,7 +348,7 @@ static struct spawn spawn_of(struct loop *l)
                           .is_job = l->plan.is_job,
                           .title = program_invocation_name,
                           .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
-                          .orphaned = l->plan.contestant.name ? orphaned : NULL,
+                          .orphaned = l->plan.candidate.name ? orphaned : NULL,
                           .arg = l};
 }
 
@@ -373,7 +373,7 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
         .plan = *plan, .callers = plan, .ctl = *plan->ctl, .awake_since = mono_now_ms()};
     l->context =
         (struct resource_context){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
-    l->link = (struct uplink){.context = &l->context, .lock = plan->contestant, .exec = plan->exec};
+    l->link = (struct uplink){.context = &l->context, .lock = plan->candidate, .exec = plan->exec};
     uplink_set_label(&l->link, options_label(plan->inv));
     (void)snprintf(l->program, sizeof l->program, "%s", program ? program : "");
     (void)snprintf(l->socket, sizeof l->socket, "%s", plan->ctl->socket);

@@ -14,7 +14,7 @@ struct loop_plan { /* all pointers are borrowed */
     struct resource
         *resources[SUPERVISOR_RESOURCES_MAX]; /* the loop adds the notifier and the program */
     bool is_job;                              /* as in struct spawn */
-    struct contestant_facts contestant;
+    struct candidate_facts candidate;
     struct exec_facts exec;
     struct service *service; /* may be NULL */
     /* may be NULL. A reload changes the lock's facts and the times of `settings` */

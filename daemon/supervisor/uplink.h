@@ -5,7 +5,7 @@
 
 #include "supervisor/process/resource.h"
 
-struct contestant_facts {
+struct candidate_facts {
     struct blob *name, *value; /* borrowed; NULL if there is no lock */
     uint32_t note_flags;       /* these three are for core/state/notes.h */
     uint64_t setup;
@@ -19,7 +19,7 @@ struct exec_facts {
 
 struct uplink { /* the caller sets the first three fields, and the rest to zeros */
     struct resource_context *context;
-    struct contestant_facts lock;
+    struct candidate_facts lock;
     struct exec_facts exec;
     uint64_t ids[QUERY_TYPES]; /* the id of the last request of each type on this connection */
     bool is_new, is_broken;    /* the connection has opened or failed, which is not reported yet */
@@ -38,7 +38,7 @@ fill_fn uplink_fill_preferred; /* the member of --prefer, if that is given */
 /* uplink_fill_setup() adds the description of the lock's addresses and units to a request, whose
  * `parts` the caller has to release. uplink_put_difference() appends the warning for an answer that
  * has `differs`. */
-void uplink_fill_setup(const struct contestant_facts *lock, struct admin_request *r);
+void uplink_fill_setup(const struct candidate_facts *lock, struct admin_request *r);
 void uplink_put_difference(const json_t *answer, struct buf *out);
 
 void uplink_set_label(struct uplink *l, const char *label); /* `label` may be NULL */

@@ -45,7 +45,7 @@ static bool has_entered(const struct sim *s, const struct attempt *a)
     return a->entry != SIM_NEVER && s->ops[a->entry].state == SIM_OP_DONE && !s->ops[a->entry].code;
 }
 
-/* As contest_look(). */
+/* As lock_queue_check(). */
 static int expected(const struct sim *s, const struct attempt *a)
 {
     const struct sim_version *own = key_at(s, a->lease, a->host->applied);
@@ -54,7 +54,7 @@ static int expected(const struct sim *s, const struct attempt *a)
         own->create != fence_at(s, a->lease, s->ops[a->entry].applied_at)) {
         return -RD_ENO_LEASE;
     }
-    return own == first_at(s, a->host->applied) ? CONTEST_HOLDS : CONTEST_WAITS;
+    return own == first_at(s, a->host->applied) ? LOCK_QUEUE_HOLDS : LOCK_QUEUE_WAITS;
 }
 
 /* ---- Deletions in the log ---- */
@@ -92,7 +92,7 @@ void contestants_committed(struct sim *s, const struct sim_op *op)
 static void check_holder(struct sim *s, const struct attempt *a)
 {
     struct state_kv kv;
-    int code = contest_holder(&a->call->contestant->contest, node_state(a->host->node), 0, &kv);
+    int code = lock_queue_holder(&a->call->candidate->queue, node_state(a->host->node), 0, &kv);
 
     if (!model_matches(first_at(s, a->host->applied), code ? NULL : &kv)) {
         sim_breaks(s, a->host, 25, "the holder differs from the model");
@@ -103,9 +103,9 @@ static void check_holder(struct sim *s, const struct attempt *a)
 static mono_ms sleep_limit(const struct sim *s, const struct attempt *a)
 {
     if (s->ops[a->op].kind >= SIM_OP_RENEW && !a->is_confirmed) {
-        return host_clock(s, a->host) + CONTESTANT_AGAIN_MS;
+        return host_clock(s, a->host) + LOCK_CANDIDATE_RETRY_MS;
     }
-    if (expected(s, a) != CONTEST_WAITS) {
+    if (expected(s, a) != LOCK_QUEUE_WAITS) {
         return 0;
     }
     return mono_earlier(a->wait_ends, a->ttl_ms ? a->renewed_at + a->ttl_ms / 2 : UINT64_MAX);
@@ -187,7 +187,7 @@ static void check_win(struct sim *s, const struct attempt *a, const void *answer
 {
     uint64_t fence = fence_at(s, a->lease, a->host->applied);
 
-    if (expected(s, a) != CONTEST_HOLDS || (a->fence_of && a->fence_of(answer) != fence)) {
+    if (expected(s, a) != LOCK_QUEUE_HOLDS || (a->fence_of && a->fence_of(answer) != fence)) {
         sim_breaks(s, a->host, 25, "attempt %llu wins at index %llu, and the model differs",
                    (ull)a->entry, (ull)a->host->applied);
     }

@@ -416,11 +416,11 @@ void tenants_evict(struct sim *s)
 
 static bool is_in_line(const struct tenant *t, const struct state *data)
 {
-    struct contest c;
+    struct lock_queue_entry c;
     struct state_kv key;
 
-    contest_init(&c, "m", 1, t->lease);
-    return contest_own_key(&c, data, &key);
+    lock_queue_init(&c, "m", 1, t->lease);
+    return lock_queue_own_key(&c, data, &key);
 }
 
 void tenants_recovered(struct sim *s, const struct state *data)

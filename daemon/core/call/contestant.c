@@ -6,12 +6,12 @@
 
 enum { RENEWALS_PER_TTL = 4 };
 
-const char contestant_is_gone[] =
+const char lock_candidate_gone_text[] =
     "the lease has expired or was removed, or its key for the lock was deleted";
 
 /* Ends the call and returns true if the leader has reported its lease as evicted. After a loss of
  * entries another holder may be running already, so the client then gets no time to stop. */
-bool contestant_is_evicted(struct call *call)
+bool lock_candidate_is_evicted(struct call *call)
 {
     static const struct call_error by_hand = {.code = -RD_ENO_LEASE,
                                               .why = "the lease was evicted, and cannot be renewed",
@@ -27,27 +27,27 @@ bool contestant_is_evicted(struct call *call)
     return true;
 }
 
-struct contestant *contestant_begin(struct call *call, const void *name, size_t name_size)
+struct lock_candidate *lock_candidate_begin(struct call *call, const void *name, size_t name_size)
 {
-    struct contestant *c = call->contestant = mem_alloc(sizeof *c);
+    struct lock_candidate *c = call->candidate = mem_alloc(sizeof *c);
 
-    *c = (struct contestant){.wait_ends = UINT64_MAX};
-    contest_init(&c->contest, name, name_size, call->lease);
+    *c = (struct lock_candidate){.wait_ends = UINT64_MAX};
+    lock_queue_init(&c->queue, name, name_size, call->lease);
     if (call->lease &&
-        !own_has_other(call_state(call), call->lease, c->contest.own.bytes, c->contest.own.size)) {
-        c->contest.member = call->calls->config.id;
+        !own_has_other(call_state(call), call->lease, c->queue.own.bytes, c->queue.own.size)) {
+        c->queue.member = call->calls->config.id;
     }
-    const struct span keys = {.key = c->contest.own.bytes, .key_size = c->contest.prefix_size};
+    const struct span keys = {.key = c->queue.own.bytes, .key_size = c->queue.prefix_size};
     return call_may_use(call, &keys) ? c : NULL;
 }
 
-void contestant_watch(struct call *call)
+void lock_candidate_watch(struct call *call)
 {
     if (call->watches_count > 0) {
         call_unwatch(call->watches);
     }
     call_watch(call,
-               contest_watch(&call->contestant->contest, call_state(call), call_watch_token(call)));
+               lock_queue_watch(&call->candidate->queue, call_state(call), call_watch_token(call)));
 }
 
 /* ---- After the client has left: a key that stayed would hold the lock for a whole TTL ---- */
@@ -75,9 +75,9 @@ static void left(struct call *call)
  * deadline, because a slow cluster may never answer within the first one. */
 static void leave(struct call *call)
 {
-    struct contestant *c = call->contestant;
+    struct lock_candidate *c = call->candidate;
 
-    call_write(call, c->owns_lease ? revocation(call) : contest_leave(&c->contest), left);
+    call_write(call, c->owns_lease ? revocation(call) : lock_queue_leave(&c->queue), left);
     call->deadline += c->leaves++ * call_patience(call);
 }
 
@@ -91,7 +91,7 @@ static void gave_up(struct call *call)
         look(call);
     } else if (!call_failed(call)) {
         call->undo = NULL;
-        call->contestant->lost(call);
+        call->candidate->lost(call);
     }
 }
 
@@ -99,9 +99,9 @@ static void gave_up(struct call *call)
  * the client's next attempt does not wait behind this one. */
 static void give_up(struct call *call)
 {
-    const struct contestant *c = call->contestant;
+    const struct lock_candidate *c = call->candidate;
 
-    call_write(call, c->owns_lease ? revocation(call) : contest_give_up(&c->contest), gave_up);
+    call_write(call, c->owns_lease ? revocation(call) : lock_queue_give_up(&c->queue), gave_up);
 }
 
 static void refuse_stopping(struct call *call)
@@ -116,14 +116,14 @@ static void stop(struct call *call)
 
 /* ---- The loop ---- */
 
-static void plan_renewal(struct contestant *c, mono_ms at)
+static void plan_renewal(struct lock_candidate *c, mono_ms at)
 {
     c->renew_at = c->owns_lease ? at : UINT64_MAX;
 }
 
 static mono_ms next_renewal(const struct call *call)
 {
-    return call->calls->now + call->contestant->ttl_s * 1000 / RENEWALS_PER_TTL;
+    return call->calls->now + call->candidate->ttl_s * 1000 / RENEWALS_PER_TTL;
 }
 
 static void wait_until(struct call *call, mono_ms until)
@@ -137,17 +137,17 @@ static void wait_until(struct call *call, mono_ms until)
  * together are revoked one by one, and this node may lag. */
 static void asked(struct call *call)
 {
-    struct contestant *c = call->contestant;
+    struct lock_candidate *c = call->candidate;
 
-    if (contestant_is_evicted(call)) {
+    if (lock_candidate_is_evicted(call)) {
         return;
     }
     if (call->code && call->calls->now >= c->wait_ends) {
         (void)call_failed(call);
     } else if (call->code || call->time.remaining_ms == 0) {
         plan_renewal(c, 0);
-        wait_until(call, call->calls->now + CONTESTANT_AGAIN_MS);
-    } else if (contest_look(&c->contest, call_state(call)) == CONTEST_HOLDS) {
+        wait_until(call, call->calls->now + LOCK_CANDIDATE_RETRY_MS);
+    } else if (lock_queue_check(&c->queue, call_state(call)) == LOCK_QUEUE_HOLDS) {
         call->undo = NULL;
         c->won(call);
     } else {
@@ -157,19 +157,19 @@ static void asked(struct call *call)
 
 static void look(struct call *call)
 {
-    struct contestant *c = call->contestant;
-    int standing = contest_look(&c->contest, call_state(call));
+    struct lock_candidate *c = call->candidate;
+    int standing = lock_queue_check(&c->queue, call_state(call));
     mono_ms now = call->calls->now;
 
     if (standing < 0) {
-        call_fail(call, standing, contestant_is_gone);
-    } else if (standing == CONTEST_WAITS && now >= c->wait_ends) {
+        call_fail(call, standing, lock_candidate_gone_text);
+    } else if (standing == LOCK_QUEUE_WAITS && now >= c->wait_ends) {
         give_up(call);
-    } else if (standing == CONTEST_HOLDS || now >= c->renew_at) {
+    } else if (standing == LOCK_QUEUE_HOLDS || now >= c->renew_at) {
         plan_renewal(c, next_renewal(call));
         call_ask(call, c->owns_lease ? ASK_RENEW : ASK_CONFIRM, call_deadline(call), asked);
     } else {
-        contestant_watch(call);
+        lock_candidate_watch(call);
         wait_until(call, mono_earlier(c->wait_ends, c->renew_at));
     }
 }
@@ -178,13 +178,13 @@ static void look(struct call *call)
  * client that knows its lease keeps its place, and asks again. */
 static void entered(struct call *call)
 {
-    struct contestant *c = call->contestant;
+    struct lock_candidate *c = call->candidate;
 
     if (call->code && call->code != -RD_EUNKNOWN_OUTCOME) {
         call->undo = NULL;
     }
     if (!call_failed(call)) {
-        contest_entered(&c->contest, call->found);
+        lock_queue_entered(&c->queue, call->found);
         call->leave = c->owns_lease ? NULL : leave;
         call->stop = c->owns_lease ? stop : NULL;
         look(call);
@@ -195,7 +195,7 @@ static void entered(struct call *call)
  * answer, because a deletion needs the fencing token, and a revocation could overtake the grant. */
 static void enter(struct call *call)
 {
-    struct contestant *c = call->contestant;
+    struct lock_candidate *c = call->candidate;
 
     plan_renewal(c, next_renewal(call));
     call->undo = c->owns_lease ? leave : NULL;
@@ -205,16 +205,16 @@ static void enter(struct call *call)
 
 static void enter_if_confirmed(struct call *call)
 {
-    if (!call_failed(call) && !contestant_is_evicted(call)) {
-        call->contestant->enter(call);
+    if (!call_failed(call) && !lock_candidate_is_evicted(call)) {
+        call->candidate->enter(call);
     }
 }
 
 /* Runs `next` unless the call's lease is evicted, because the key of such a lease would only block
  * the lock. This node may lag, so the leader has to confirm an eviction. */
-void contestant_unless_evicted(struct call *call, call_step *next)
+void lock_candidate_unless_evicted(struct call *call, call_step *next)
 {
-    call->contestant->enter = next;
+    call->candidate->enter = next;
     if (own_is_evicted(call_state(call), call->lease)) {
         call_ask(call, ASK_CONFIRM, call_deadline(call), enter_if_confirmed);
     } else {
@@ -224,14 +224,14 @@ void contestant_unless_evicted(struct call *call, call_step *next)
 
 static void enter_unless_evicted(struct call *call)
 {
-    contestant_unless_evicted(call, enter);
+    lock_candidate_unless_evicted(call, enter);
 }
 
-void contestant_enter(struct call *call, const void *value, size_t value_size)
+void lock_candidate_enter(struct call *call, const void *value, size_t value_size)
 {
-    const struct contestant *c = call->contestant;
+    const struct lock_candidate *c = call->candidate;
 
-    call->txn = contest_enter(&c->contest, value, value_size, c->ttl_s);
+    call->txn = lock_queue_enter(&c->queue, value, value_size, c->ttl_s);
     call->grants = c->ttl_s > 0;
     call_check_leases(call, enter_unless_evicted);
 }

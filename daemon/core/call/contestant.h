@@ -6,10 +6,10 @@
 #include "core/call/call.h"
 #include "core/node/locks/contest.h"
 
-enum { CONTESTANT_AGAIN_MS = 50 }; /* retry delay after the leader has not answered */
+enum { LOCK_CANDIDATE_RETRY_MS = 50 }; /* retry delay after the leader has not answered */
 
-struct contestant {
-    struct contest contest;
+struct lock_candidate {
+    struct lock_queue_entry queue;
     uint64_t ttl_s; /* if above 0, the call's lease is new, and is granted with the key */
     /* The client learns the id of the new lease only if it wins. So the call renews the lease until
      * then, and revokes it after any other end. */
@@ -17,7 +17,7 @@ struct contestant {
     mono_ms wait_ends; /* UINT64_MAX if the wait never ends */
     call_step *won;    /* runs when the lock is won; the call's `time` is that of the lease */
     call_step *lost;   /* runs when the wait has ended, and the key is deleted */
-    call_step *enter;  /* next step of contestant_unless_evicted() */
+    call_step *enter;  /* next step of lock_candidate_unless_evicted() */
     mono_ms renew_at;
     uint32_t leaves; /* attempts to leave the queue so far */
 };
@@ -25,18 +25,18 @@ struct contestant {
 /* Makes the call a candidate for the lock `name` with the call's lease, which is 0 for an observer.
  * The call owns the result. Returns NULL and ends the call if its user may not use the name. The
  * name has at most STATE_NAME_MAX bytes. */
-struct contestant *contestant_begin(struct call *call, const void *name, size_t name_size);
+struct lock_candidate *lock_candidate_begin(struct call *call, const void *name, size_t name_size);
 /* Opens a watch on the lock's queue from now on, in place of the call's previous one. */
-void contestant_watch(struct call *call);
+void lock_candidate_watch(struct call *call);
 /* Joins the lock's queue with this value, and waits for the lock. It must be the last action of a
  * step. The value has at most STATE_VALUE_MAX bytes. */
-void contestant_enter(struct call *call, const void *value, size_t value_size);
+void lock_candidate_enter(struct call *call, const void *value, size_t value_size);
 /* Runs `next`, a step that puts the candidate's key itself, unless the lease is evicted, which ends
  * the call. It must be the last action of a step. */
-void contestant_unless_evicted(struct call *call, call_step *next);
+void lock_candidate_unless_evicted(struct call *call, call_step *next);
 /* Ends the call and returns true if the leader's answer says that the call's lease is evicted. */
-bool contestant_is_evicted(struct call *call);
+bool lock_candidate_is_evicted(struct call *call);
 
-extern const char contestant_is_gone[]; /* the sentence for -RD_ENO_LEASE */
+extern const char lock_candidate_gone_text[]; /* the sentence for -RD_ENO_LEASE */
 
 #endif

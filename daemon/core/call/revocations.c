@@ -17,10 +17,10 @@ struct work { /* the `own` of a call */
     uint32_t keys; /* number of keys examined */
 };
 
-static bool note_contestant(void *call, const struct state_kv *kv)
+static bool record_lock_name(void *call, const struct state_kv *kv)
 {
     struct work *w = ((struct call *)call)->own;
-    uint16_t prefix_size = state_contestant_prefix(kv);
+    uint16_t prefix_size = state_candidate_prefix(kv);
     struct state_kv ahead;
 
     if (prefix_size && prefix_size <= sizeof w->revocation.name + 1) {
@@ -73,7 +73,7 @@ static struct tie *examine(struct call *call)
         return NULL;
     }
     w->keys = 0;
-    state_each_leased(call_state(call), call->lease, note_contestant, call);
+    state_each_leased(call_state(call), call->lease, record_lock_name, call);
     return tie;
 }
 

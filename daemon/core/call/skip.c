@@ -19,16 +19,16 @@ void skip_read_waiting(const struct call *call, struct lock_queue *queue)
  * rejoin the queue, as `raftctl lock` does. Another client would fail without its key, or even
  * believe that it holds the lock. An evicted candidate stays, because it may have held the lock in
  * lost entries. */
-bool skip_is_allowed(const struct call *call, const struct state_kv *contestant)
+bool skip_is_allowed(const struct call *call, const struct state_kv *candidate)
 {
-    return standby_yields(call_state(call), contestant) &&
-           !own_is_evicted(call_state(call), contestant->lease);
+    return standby_yields(call_state(call), candidate) &&
+           !own_is_evicted(call_state(call), candidate->lease);
 }
 
 void skip_begin(const struct lock_queue *queue, struct state_txn *txn)
 {
     state_txn_init(txn);
-    contest_require(&queue->holder, txn);
+    lock_queue_require(&queue->holder, txn);
 }
 
 void skip_add(const struct state_kv *skipped, struct state_txn *txn)
@@ -71,7 +71,7 @@ struct blob *skip_differing(const struct call *call, struct cursor name)
     struct own_key key;
     struct state_txn txn;
 
-    if (own_contestant(state, queue.holder.lease).is_asked) {
+    if (candidate_flags_find(state, queue.holder.lease).is_asked) {
         return NULL;
     }
     const struct state_op asked = own_mark_op(STATE_OP_PUT, OWN_ASKED, queue.holder.lease, &key);
@@ -114,9 +114,9 @@ void skip_catch_up(struct call *call, call_step *next)
  * candidate that is itself unfit is not skipped, because it learns of its turn and gives the lock
  * up. */
 static bool is_unavailable(const struct call *call, struct standby_facts *facts,
-                           const struct state_kv *contestant)
+                           const struct state_kv *candidate)
 {
-    return skip_is_allowed(call, contestant) && standby_obstacles(facts, contestant, 0) &
+    return skip_is_allowed(call, candidate) && standby_obstacles(facts, candidate, 0) &
                                                     (STANDBY_UNAVAILABLE | STANDBY_MEMBER_UNLINKED);
 }
 

@@ -15,7 +15,7 @@ struct lock_queue { /* a lock's holder and waiters; borrowed until the state cha
 
 /* Reads up to LOCK_WAITING_MAX candidates that wait behind `queue->holder` into `queue`. */
 void skip_read_waiting(const struct call *call, struct lock_queue *queue);
-bool skip_is_allowed(const struct call *call, const struct state_kv *contestant);
+bool skip_is_allowed(const struct call *call, const struct state_kv *candidate);
 
 /* Begins a transaction to which skip_add() adds the candidates to skip. It applies only while the
  * holder and each skipped candidate are still in their places. */

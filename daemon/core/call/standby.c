@@ -42,41 +42,41 @@ uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id mem
 
 /* Returns the flags of a candidate's lease. If the lease is in several queues, `yields` and
  * `is_unfit` apply only to the candidate that has set them. */
-static struct own_contestant marks_of(const struct state *state, const struct state_kv *contestant)
+static struct candidate_flags marks_of(const struct state *state, const struct state_kv *candidate)
 {
-    struct own_contestant c = own_contestant(state, contestant->lease);
+    struct candidate_flags c = candidate_flags_find(state, candidate->lease);
 
-    if (!own_is_named_by(&c, contestant->key, contestant->key_size)) {
+    if (!own_is_named_by(&c, candidate->key, candidate->key_size)) {
         c.yields = c.is_unfit = false;
     }
     return c;
 }
 
-bool standby_yields(const struct state *state, const struct state_kv *contestant)
+bool standby_yields(const struct state *state, const struct state_kv *candidate)
 {
-    return marks_of(state, contestant).yields;
+    return marks_of(state, candidate).yields;
 }
 
 /* Returns the revision at which a planned move chose the candidate, or 0. A candidate can also get
  * the same flag when it joins the queue, which does not count. */
-uint64_t standby_choice(const struct state *state, const struct state_kv *contestant)
+uint64_t standby_choice(const struct state *state, const struct state_kv *candidate)
 {
-    const uint64_t marked_at = own_contestant(state, contestant->lease).chosen_at;
+    const uint64_t marked_at = candidate_flags_find(state, candidate->lease).chosen_at;
 
-    return marked_at > contestant->create_revision ? marked_at : 0;
+    return marked_at > candidate->create_revision ? marked_at : 0;
 }
 
-static struct cursor name_of(const struct state_kv *contestant)
+static struct cursor name_of(const struct state_kv *candidate)
 {
-    return cursor_over(contestant->key, state_contestant_prefix(contestant) - 1U);
+    return cursor_over(candidate->key, state_candidate_prefix(candidate) - 1U);
 }
 
 /* Returns true if a candidate is known to have other addresses or units than the holder. Nothing is
  * known about a client without a status record. */
-static bool differs(const struct state *state, const struct state_kv *contestant)
+static bool differs(const struct state *state, const struct state_kv *candidate)
 {
-    const struct cursor name = name_of(contestant);
-    const struct note own = notes_find(state, name, contestant->lease);
+    const struct cursor name = name_of(candidate);
+    const struct note own = notes_find(state, name, candidate->lease);
 
     if (!own.flags) {
         return false;
@@ -104,12 +104,12 @@ static bool finds_proof(const struct state *state, struct cursor name)
 
 /* Returns true if a waiting candidate is known to fail its check. Some checks can pass only on the
  * holder, so a failure counts only if the check has passed on a standby. */
-static bool fails_check(struct standby_facts *f, const struct state_kv *contestant)
+static bool fails_check(struct standby_facts *f, const struct state_kv *candidate)
 {
     const struct state *state = node_state(f->node);
-    const struct cursor name = name_of(contestant);
+    const struct cursor name = name_of(candidate);
 
-    if (!(notes_find(state, name, contestant->lease).flags & NOTE_DOUBTFUL)) {
+    if (!(notes_find(state, name, candidate->lease).flags & NOTE_DOUBTFUL)) {
         return false;
     }
     if (!f->has_sought_proof) {
@@ -122,18 +122,18 @@ static bool fails_check(struct standby_facts *f, const struct state_kv *contesta
 /* Returns the obstacles that keep a candidate from taking over. A candidate that yields renews four
  * times per TTL and always through its member, so it is overdue after half a TTL, and its member's
  * faults count. Another client may renew at the last moment, and through any member. */
-uint32_t standby_obstacles(struct standby_facts *facts, const struct state_kv *contestant,
+uint32_t standby_obstacles(struct standby_facts *facts, const struct state_kv *candidate,
                            uint64_t unrenewed_ms)
 {
     const struct state *state = node_state(facts->node);
-    const struct own_contestant c = marks_of(state, contestant);
-    const uint64_t ttl_ms = state_lease(state, contestant->lease)->ttl_s * 1000;
+    const struct candidate_flags c = marks_of(state, candidate);
+    const uint64_t ttl_ms = state_lease(state, candidate->lease)->ttl_s * 1000;
     const bool is_overdue = unrenewed_ms >= (c.yields ? ttl_ms / 2 : ttl_ms);
 
     return (c.is_evicted ? STANDBY_EVICTED : 0U) | (is_overdue ? STANDBY_NOT_RENEWING : 0U) |
-           (fails_check(facts, contestant) ? STANDBY_FAILS_CHECK : 0U) |
+           (fails_check(facts, candidate) ? STANDBY_FAILS_CHECK : 0U) |
            (c.is_unfit ? STANDBY_CANNOT_RUN : 0U) |
-           (differs(state, contestant) ? STANDBY_DIFFERS : 0U) |
+           (differs(state, candidate) ? STANDBY_DIFFERS : 0U) |
            (c.yields ? standby_member_obstacles(facts, c.member) : 0U);
 }
 

@@ -46,17 +46,17 @@ struct standby_facts standby_facts_of(const struct node *node, mono_ms now);
 /* Returns the flags of enum standby_obstacle that keep a candidate from taking over its lock, or 0.
  * `unrenewed_ms` is the time since its last renewal. Only the leader knows that, so a caller that
  * has not asked the leader passes 0. */
-uint32_t standby_obstacles(struct standby_facts *facts, const struct state_kv *contestant,
+uint32_t standby_obstacles(struct standby_facts *facts, const struct state_kv *candidate,
                            uint64_t unrenewed_ms);
 /* Returns the flags of enum standby_obstacle that apply to all lock candidates on this member. */
 uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id member);
 
 /* Returns true if the candidate's client has promised to step down when asked, and to rejoin the
  * queue when skipped. */
-bool standby_yields(const struct state *state, const struct state_kv *contestant);
+bool standby_yields(const struct state *state, const struct state_kv *candidate);
 
 /* Returns the revision at which a planned move last chose this candidate, or 0 if none has. */
-uint64_t standby_choice(const struct state *state, const struct state_kv *contestant);
+uint64_t standby_choice(const struct state *state, const struct state_kv *candidate);
 
 struct standby_words {
     uint32_t obstacle;

@@ -9,20 +9,20 @@ enum { UNRENEWED_TTL_MS = 60000 };
 
 /* Sets up the call as a candidate or observer of the lock `name`. Returns NULL if that fails, in
  * which case the call has ended. */
-static struct contestant *begin(struct call *call, ProtobufCBinaryData name)
+static struct lock_candidate *begin(struct call *call, ProtobufCBinaryData name)
 {
     if (name.len > STATE_NAME_MAX) {
         etcd_fail(call, ETCD_NAME_TOO_LONG);
         return NULL;
     }
-    return contestant_begin(call, name.data, name.len);
+    return lock_candidate_begin(call, name.data, name.len);
 }
 
 /* ---- A lock candidate ---- */
 
 static void reply_won(struct call *call)
 {
-    const struct contest *c = &call->contestant->contest;
+    const struct lock_queue_entry *c = &call->candidate->queue;
     Etcd__LeaderKey *key = etcd_message(call, &etcd__leader_key__descriptor);
     Etcd__CampaignResponse campaign = ETCD__CAMPAIGN_RESPONSE__INIT;
     Etcd__LockResponse lock = ETCD__LOCK_RESPONSE__INIT;
@@ -44,11 +44,11 @@ static void enter(struct call *call, ProtobufCBinaryData name, int64_t lease,
         return;
     }
     call->lease = lease ? (uint64_t)lease : call_draw_lease(call);
-    struct contestant *c = begin(call, name);
+    struct lock_candidate *c = begin(call, name);
     if (c) {
         c->ttl_s = lease ? 0 : node_lease_ttl_s(call->calls->config.node, UNRENEWED_TTL_MS);
         c->won = reply_won;
-        contestant_enter(call, value.data, value.len);
+        lock_candidate_enter(call, value.data, value.len);
     }
 }
 
@@ -154,7 +154,7 @@ static const ProtobufCMessage *answer_holder(struct call *call, struct state_kv 
 static void reply_holder(struct call *call)
 {
     struct state_kv holder;
-    int code = contest_holder(&call->contestant->contest, call_state(call), 0, &holder);
+    int code = lock_queue_holder(&call->candidate->queue, call_state(call), 0, &holder);
 
     if (code) {
         call_end(call, &(struct call_error){.code = code,
@@ -183,7 +183,7 @@ static void tell(struct call *call, uint64_t revision)
 {
     struct observer *seen = call->own;
     struct state_kv holder = {0};
-    int code = contest_holder(&call->contestant->contest, call_state(call), revision, &holder);
+    int code = lock_queue_holder(&call->candidate->queue, call_state(call), revision, &holder);
     uint64_t mark = code ? 0 : hash64(holder.mod_revision, holder.key, holder.key_size);
 
     if (code && code != -RD_ENOT_FOUND) {
@@ -211,7 +211,7 @@ static void follow(struct call *call)
     }
     enum watch_found found = watch_read(call->watches->open, &budget, &event);
     if (found == WATCH_CANCELLED) {
-        contestant_watch(call);
+        lock_candidate_watch(call);
         tell(call, state_revision(call_state(call)));
     } else if (found != WATCH_EVENT) {
         call_wait(call, follow);
@@ -230,9 +230,9 @@ static void catch_up(struct call *call);
 static void caught_up(struct call *call)
 {
     if (call->code) {
-        call_sleep(call, call->calls->now + CONTESTANT_AGAIN_MS, catch_up);
+        call_sleep(call, call->calls->now + LOCK_CANDIDATE_RETRY_MS, catch_up);
     } else if (!call_blocks(call, caught_up)) {
-        contestant_watch(call);
+        lock_candidate_watch(call);
         tell(call, state_revision(call_state(call)));
     }
 }

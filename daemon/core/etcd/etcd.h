@@ -14,7 +14,7 @@ enum etcd_flag {
     ETCD_PUBLIC = 1, /* needs no credentials */
     /* A call of the lock or election service. Its errors have CODE_UNKNOWN, as in etcd, except that
      * gRPC keeps CODE_UNAVAILABLE, which makes a client try another member. */
-    ETCD_CONTEST = 2,
+    ETCD_LOCK_SERVICE = 2,
     ETCD_RENEWS = 4,
     ETCD_REVOKES = 8,
 };

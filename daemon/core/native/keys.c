@@ -164,7 +164,7 @@ static void write_if_admitted(struct call *call)
 }
 
 /* Returns true if the key has the form of a lock candidate's key, NAME/LEASE. */
-static bool is_named_like_contestant(const struct blob *key)
+static bool is_named_like_candidate(const struct blob *key)
 {
     static const char digits[] = "0123456789abcdef";
     size_t at = key->size;
@@ -177,15 +177,15 @@ static bool is_named_like_contestant(const struct blob *key)
 
 /* Returns true if the write may take a key out of a lock's queue. A key that this node does not know
  * counts only for a delete, because a read before each new key such as jobs/17 would be too slow. */
-static bool may_remove_contestant(const struct call *call)
+static bool may_remove_candidate(const struct call *call)
 {
     const struct admin_request *r = native_request(call);
     struct state_kv kv;
 
     if (state_get(call_state(call), r->key->data, r->key->size, &kv)) {
-        return kv.lease != r->lease && state_contestant_prefix(&kv) > 0;
+        return kv.lease != r->lease && state_candidate_prefix(&kv) > 0;
     }
-    return !is_put(call) && is_named_like_contestant(r->key);
+    return !is_put(call) && is_named_like_candidate(r->key);
 }
 
 /* Checks the user's access, and then does the put or delete. A read comes first if the outcome
@@ -196,9 +196,9 @@ static void write_key(struct call *call)
     const struct admin_request *r = native_request(call);
     const struct blob *lock = r->lock;
 
-    if (may_use_keys(call, false) && (!lock || contestant_begin(call, lock->data, lock->size))) {
+    if (may_use_keys(call, false) && (!lock || lock_candidate_begin(call, lock->data, lock->size))) {
         if ((r->conditions && r->conditions->match.count > 1) ||
-            (!r->force && may_remove_contestant(call))) {
+            (!r->force && may_remove_candidate(call))) {
             call_read(call, write_if_admitted);
         } else {
             write_if_admitted(call);

@@ -19,7 +19,7 @@ enum { RELEASE_AGAIN_MS = 100 };
 
 static void reply_lease(struct call *call)
 {
-    if (call->time.keep && contestant_is_evicted(call)) {
+    if (call->time.keep && lock_candidate_is_evicted(call)) {
         return;
     }
     if (call->code == 0 && call->time.ttl_s == 0) {
@@ -165,7 +165,7 @@ bool native_spare_holder(struct call *call)
 
     if (!own->released || r->force ||
         !(r->unless_held ||
-          (own->options.is_http && own_contestant(call_state(call), call->lease).yields))) {
+          (own->options.is_http && candidate_flags_find(call_state(call), call->lease).yields))) {
         return false;
     }
     if (call_may_use_lease(call)) {
@@ -199,15 +199,15 @@ static void revoke_now(struct call *call)
 static bool has_left_line(struct call *call)
 {
     const struct admin_request *r = native_request(call);
-    struct contest contest;
+    struct lock_queue_entry queue;
     struct state_kv own;
 
-    contest_init(&contest, r->key->data, r->key->size, call->lease);
-    if (contest_own_key(&contest, call_state(call), &own) && own.create_revision <= r->fence) {
+    lock_queue_init(&queue, r->key->data, r->key->size, call->lease);
+    if (lock_queue_own_key(&queue, call_state(call), &own) && own.create_revision <= r->fence) {
         return false;
     }
     call->code = -RD_ENO_LEASE;
-    (void)snprintf(call->why, sizeof call->why, "%s", contestant_is_gone);
+    (void)snprintf(call->why, sizeof call->why, "%s", lock_candidate_gone_text);
     return true;
 }
 

@@ -17,11 +17,11 @@ struct state_kv lock_holder(const struct state *state, const struct blob *name)
 {
     static const struct state_kv none;
     struct state_kv holder;
-    struct contest c;
+    struct lock_queue_entry c;
 
-    contest_init(&c, name->data, name->size, 0);
-    c.only_contestants = true;
-    return contest_holder(&c, state, 0, &holder) ? none : holder;
+    lock_queue_init(&c, name->data, name->size, 0);
+    c.only_candidates = true;
+    return lock_queue_holder(&c, state, 0, &holder) ? none : holder;
 }
 
 uint64_t lock_mark(const struct state_kv *holder)
@@ -55,7 +55,7 @@ static bool says_down(const struct note *n)
 
 struct lock_marks lock_marks_of(const struct state *state, struct cursor name, uint64_t lease)
 {
-    const struct own_contestant c = own_contestant(state, lease);
+    const struct candidate_flags c = candidate_flags_find(state, lease);
     const struct note note = notes_find(state, name, lease);
     const struct pause pause = pauses_find(state, name);
 

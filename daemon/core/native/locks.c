@@ -15,18 +15,18 @@ enum { TTL_DEFAULT_MS = 10000 };
 
 /* Makes the call a candidate or observer of the lock in its request. Returns NULL if the user may
  * not use the lock, which ends the call. */
-static struct contestant *begin(struct call *call)
+static struct lock_candidate *begin(struct call *call)
 {
     const struct admin_request *r = native_request(call);
-    struct contestant *c = contestant_begin(call, r->key->data, r->key->size);
+    struct lock_candidate *c = lock_candidate_begin(call, r->key->data, r->key->size);
 
     if (c) {
-        c->contest.only_contestants = true;
-        c->contest.yields = r->yields;
-        c->contest.is_unfit = r->unfit || (r->yields && native_member_is_drained(call));
-        c->contest.is_aware = r->note_flags & NOTE_AWARE;
-        c->contest.is_pausable = r->note_flags & NOTE_PAUSABLE;
-        c->contest.member = r->yields ? call->calls->config.id : c->contest.member;
+        c->queue.only_candidates = true;
+        c->queue.yields = r->yields;
+        c->queue.is_unfit = r->unfit || (r->yields && native_member_is_drained(call));
+        c->queue.is_aware = r->note_flags & NOTE_AWARE;
+        c->queue.is_pausable = r->note_flags & NOTE_PAUSABLE;
+        c->queue.member = r->yields ? call->calls->config.id : c->queue.member;
     }
     return c;
 }
@@ -96,7 +96,7 @@ void native_lock(struct call *call)
 
     r->ttl_ms = r->ttl_ms || r->lease ? r->ttl_ms : TTL_DEFAULT_MS;
     native_draw_lease(call);
-    struct contestant *c = begin(call);
+    struct lock_candidate *c = begin(call);
     if (!c || is_kept_out(call)) {
         return;
     }
@@ -106,7 +106,7 @@ void native_lock(struct call *call)
     c->won = reply_won;
     c->lost = refuse_held;
     struct blob *value = blob_take(&r->value);
-    contestant_enter(call, value->data, value->size);
+    lock_candidate_enter(call, value->data, value->size);
     blob_unref(value);
 }
 
@@ -126,11 +126,11 @@ void native_unlock(struct call *call)
     if (!begin(call)) {
         return;
     }
-    if (contest_own_key(&call->contestant->contest, call_state(call), &own) &&
+    if (lock_queue_own_key(&call->candidate->queue, call_state(call), &own) &&
         native_note_release(call, &own) && native_spare_holder(call)) {
         return;
     }
-    call_write(call, contest_resign(&call->contestant->contest), unlocked);
+    call_write(call, lock_queue_resign(&call->candidate->queue), unlocked);
 }
 
 /* ---- A candidate that asks again by itself. It leaves by the revocation of its lease ---- */
@@ -149,20 +149,20 @@ static void entered(struct call *call)
 static void enter_now(struct call *call)
 {
     const struct admin_request *r = native_request(call);
-    struct contest contest = call->contestant->contest;
+    struct lock_queue_entry queue = call->candidate->queue;
     struct buf memory = BUF_INIT;
     struct state_txn more;
     struct own_key key;
 
     state_txn_init(&more);
     native_put_note(call, 0, NULL, &memory, &more);
-    if (contest.member && r->note_flags & NOTE_STARTS &&
-        !own_contestant(call_state(call), call->lease).is_starting) {
+    if (queue.member && r->note_flags & NOTE_STARTS &&
+        !candidate_flags_find(call_state(call), call->lease).is_starting) {
         more.ops[more.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
     }
-    contest.more = &more;
+    queue.more = &more;
     struct blob *txn =
-        contest_enter(&contest, r->value ? r->value->data : NULL, r->value ? r->value->size : 0, 0);
+        lock_queue_enter(&queue, r->value ? r->value->data : NULL, r->value ? r->value->size : 0, 0);
     buf_done(&memory);
     call_write(call, txn, entered);
 }
@@ -179,7 +179,7 @@ static void reply_drained(struct call *call)
 
 static void enter_unless_evicted(struct call *call)
 {
-    contestant_unless_evicted(call, enter_now);
+    lock_candidate_unless_evicted(call, enter_now);
 }
 
 void native_enter(struct call *call)
@@ -198,8 +198,8 @@ static bool refuse_evicted(struct call *call)
 {
     struct state_kv own;
 
-    return contest_own_key(&call->contestant->contest, call_state(call), &own) &&
-           contestant_is_evicted(call);
+    return lock_queue_own_key(&call->candidate->queue, call_state(call), &own) &&
+           lock_candidate_is_evicted(call);
 }
 
 static void marked(struct call *call)
@@ -222,7 +222,7 @@ static bool starts_again(const struct call *call)
 
     return !r->runs &&
            (r->note_flags & (NOTE_STARTS | NOTE_STOPPING | NOTE_STUCK)) == NOTE_STARTS &&
-           call->contestant->contest.member && holder_of(call).lease == call->lease;
+           call->candidate->queue.member && holder_of(call).lease == call->lease;
 }
 
 /* Prepares a write that updates the candidate's status record and flags, or skips differing
@@ -237,13 +237,13 @@ static void plan_marks(struct call *call, uint32_t flags)
 
     state_txn_init(&txn);
     native_put_note(call, flags, r->value, &memory, &txn);
-    if (own_contestant(call_state(call), call->lease).is_starting ? r->runs : starts_again(call)) {
+    if (candidate_flags_find(call_state(call), call->lease).is_starting ? r->runs : starts_again(call)) {
         txn.ops[txn.ops_count++] =
             own_mark_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
     }
     call->txn = txn.ops_count ? state_txn_blob(&txn) : NULL;
     if (!call->txn && !(flags & NOTE_OUTSIDE)) {
-        call->txn = contest_mark(&call->contestant->contest, call_state(call));
+        call->txn = lock_queue_update_flag(&call->candidate->queue, call_state(call));
     }
     if (!call->txn && !(flags & NOTE_OUTSIDE) && r->setup) {
         call->txn = skip_differing(call, native_lock_name(call));
@@ -262,8 +262,8 @@ static void reply_standing(struct call *call)
         return;
     }
     if (call->time.ttl_s == 0 ||
-        !contest_own_key(&call->contestant->contest, call_state(call), &own)) {
-        call_fail(call, -RD_ENO_LEASE, contestant_is_gone);
+        !lock_queue_own_key(&call->candidate->queue, call_state(call), &own)) {
+        call_fail(call, -RD_ENO_LEASE, lock_candidate_gone_text);
         return;
     }
     const struct state_kv holder = holder_of(call);
@@ -302,8 +302,8 @@ void native_hold(struct call *call)
 static void reply_noted(struct call *call)
 {
     if (call->code == 0 && call->time.ttl_s == 0) {
-        call_fail(call, -RD_ENO_LEASE, contestant_is_gone);
-    } else if (!call_failed(call) && !contestant_is_evicted(call)) {
+        call_fail(call, -RD_ENO_LEASE, lock_candidate_gone_text);
+    } else if (!call_failed(call) && !lock_candidate_is_evicted(call)) {
         plan_marks(call, NOTE_OUTSIDE);
         reply_drained(call);
     }
@@ -381,7 +381,7 @@ static void watch_marks(struct call *call, uint64_t lease)
  * does not change it for the holder, so that a move can choose the successor first. */
 static uint64_t news_of(const struct call *call, const struct state_kv *holder, uint64_t lease)
 {
-    const struct own_contestant c = own_contestant(call_state(call), lease);
+    const struct candidate_flags c = candidate_flags_find(call_state(call), lease);
     const uint32_t noted = notes_find(call_state(call), native_lock_name(call), lease).flags;
     struct state_kv own;
     const uint64_t facts[] = {
@@ -393,7 +393,7 @@ static uint64_t news_of(const struct call *call, const struct state_kv *holder, 
         c.chosen_at,
         native_pause_of(call).revision,
         call->calls->is_drained && lease != holder->lease,
-        call->lease && contest_own_key(&call->contestant->contest, call_state(call), &own)};
+        call->lease && lock_queue_own_key(&call->candidate->queue, call_state(call), &own)};
 
     return hash64(lock_mark(holder), facts, sizeof facts) | 1U;
 }
@@ -408,7 +408,7 @@ static void follow(struct call *call)
     }
     const struct state_kv holder = holder_of(call);
     uint64_t lease = call->lease ? call->lease : holder.lease;
-    contestant_watch(call);
+    lock_candidate_watch(call);
     watch_marks(call, lease);
     uint64_t mark = news_of(call, &holder, lease);
     if (native_of(call)->told != mark) {

@@ -88,7 +88,7 @@ const char *native_check_name(const struct admin_request *r)
     return check_name(r->key);
 }
 
-const char *native_check_contestant(const struct admin_request *r)
+const char *native_check_candidate(const struct admin_request *r)
 {
     const char *wrong = check_name(r->key);
 
@@ -202,7 +202,7 @@ int native_txn(const struct admin_request *r, enum state_op_type type, const str
     if (r->lock) { /* a key that holds a lock does so until it is deleted or loses its lease */
         const struct state_kv holder = lock_holder(state, r->lock);
 
-        contest_require(&holder, &txn);
+        lock_queue_require(&holder, &txn);
     } else if (r->fence_set) {
         txn.compares[txn.compares_count++] =
             (struct state_compare){.type = STATE_COMPARE_TERM, .number = r->fence};

@@ -20,7 +20,7 @@ const char *native_check_write(const struct admin_request *r);
 /* Checks that the request's `key` is a valid lock name. Returns NULL, or what is wrong. */
 const char *native_check_name(const struct admin_request *r);
 /* Checks that the request has a valid lock name and a lease. Returns NULL, or what is wrong. */
-const char *native_check_contestant(const struct admin_request *r);
+const char *native_check_candidate(const struct admin_request *r);
 /* Checks that the request's `key` is absent or a valid lock name. Returns NULL, or what is
  * wrong. */
 const char *native_check_any_name(const struct admin_request *r);

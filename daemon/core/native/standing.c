@@ -322,7 +322,7 @@ void native_put_member(struct buf *out, const struct call *call, raft_id id)
 void native_refuse_for(struct call *call, int code, const char *subject, uint64_t lease,
                        const char *rest)
 {
-    raft_id member = own_contestant(call_state(call), lease).member;
+    raft_id member = candidate_flags_find(call_state(call), lease).member;
     struct buf *why = call_text(call);
 
     buf_printf(why, "%s (lease %" PRIx64, subject, lease);

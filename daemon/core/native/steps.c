@@ -41,7 +41,7 @@ void native_reply(struct call *call)
 
 bool native_note_release(struct call *call, const struct state_kv *kv)
 {
-    uint16_t prefix_size = state_contestant_prefix(kv);
+    uint16_t prefix_size = state_candidate_prefix(kv);
     struct state_kv ahead;
 
     if (prefix_size && !state_ahead(call_state(call), kv->key, kv->key_size, &ahead)) {

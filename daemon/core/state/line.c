@@ -52,7 +52,7 @@ void line_set_done(struct line_set *set)
     set->count = 0;
 }
 
-uint16_t state_contestant_prefix(const struct state_kv *kv)
+uint16_t state_candidate_prefix(const struct state_kv *kv)
 {
     uint16_t size = kv->key_size <= STATE_SHORT_KEY_MAX ? kv->key_size : 0;
     uint64_t rest = kv->lease;
@@ -69,27 +69,27 @@ uint16_t line_prefix_size(const struct kv_item *item)
         return 0;
     }
     const struct state_kv kv = {.key = item->key, .key_size = item->key_size, .lease = item->lease};
-    return state_contestant_prefix(&kv);
+    return state_candidate_prefix(&kv);
 }
 
-static struct line line_named_by(const struct kv_item *contestant)
+static struct line line_named_by(const struct kv_item *candidate)
 {
-    return (struct line){.name = contestant->key, .name_size = line_prefix_size(contestant) - 1U};
+    return (struct line){.name = candidate->key, .name_size = line_prefix_size(candidate) - 1U};
 }
 
-static struct line *line_of(const struct line_set *set, const struct kv_item *contestant)
+static struct line *line_of(const struct line_set *set, const struct kv_item *candidate)
 {
     struct line_tree tree = set->tree; /* the search changes nothing, but takes no const */
-    struct line wanted = line_named_by(contestant);
+    struct line wanted = line_named_by(candidate);
 
     return RB_FIND(line_tree, &tree, &wanted);
 }
 
 /* Returns the queue's entry for a candidate, which has to be in that queue. */
-static struct place *place_of(struct line *line, const struct kv_item *contestant)
+static struct place *place_of(struct line *line, const struct kv_item *candidate)
 {
     rd_assert(line != NULL);
-    struct place wanted = {.item = contestant};
+    struct place wanted = {.item = candidate};
     struct place *place = RB_FIND(place_tree, &line->places, &wanted);
 
     rd_assert(place != NULL);

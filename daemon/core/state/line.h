@@ -23,7 +23,7 @@ struct line_head { /* all zeros if there is no such queue */
     uint64_t length;
 };
 
-/* state_contestant_prefix() of the item; 0 for NULL */
+/* state_candidate_prefix() of the item; 0 for NULL */
 uint16_t line_prefix_size(const struct kv_item *item);
 
 void line_set_done(struct line_set *set);

@@ -42,12 +42,12 @@ static const struct kv_item *find_mark(const struct state *s, enum own_mark mark
     return kv_find(&s->map, key.bytes, key.size);
 }
 
-struct own_contestant own_contestant(const struct state *s, uint64_t lease)
+struct candidate_flags candidate_flags_find(const struct state *s, uint64_t lease)
 {
     const struct kv_item *member = find_mark(s, OWN_MEMBER, lease);
     struct cursor value =
         member ? cursor_over(kv_value(member), member->value_size) : cursor_over(NULL, 0);
-    struct own_contestant c = {.member = cursor_u32(&value)};
+    struct candidate_flags c = {.member = cursor_u32(&value)};
     const struct kv_item *chosen = find_mark(s, OWN_CHOSEN, lease);
     uint8_t flags = cursor_u8(&value);
 
@@ -80,14 +80,14 @@ bool own_is_evicted(const struct state *s, uint64_t lease)
     return find_mark(s, OWN_EVICTED, lease) != NULL;
 }
 
-bool own_is_named_by(const struct own_contestant *c, const void *key, size_t key_size)
+bool own_is_named_by(const struct candidate_flags *c, const void *key, size_t key_size)
 {
     return c->key.left == key_size && memcmp(c->key.data, key, key_size) == 0;
 }
 
 bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_t key_size)
 {
-    const struct own_contestant c = own_contestant(s, lease);
+    const struct candidate_flags c = candidate_flags_find(s, lease);
     const struct kv_item *other = c.key.left ? kv_find(&s->map, c.key.data, c.key.left) : NULL;
 
     return other && other->lease == lease && !own_is_named_by(&c, key, key_size);
@@ -101,7 +101,7 @@ struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_
         .type = type, .key = memory->bytes, .key_size = memory->size, .lease = lease};
 }
 
-struct state_op own_member_put(uint64_t lease, const struct own_contestant *c,
+struct state_op own_member_put(uint64_t lease, const struct candidate_flags *c,
                                struct own_member *memory)
 {
     struct state_op put = own_mark_op(STATE_OP_PUT, OWN_MEMBER, lease, &memory->key);

@@ -61,7 +61,7 @@ enum own_mark {
 
 /* The flags of a lock candidate's lease, decoded. A lease has one member, even if it is in several
  * queues. */
-struct own_contestant {
+struct candidate_flags {
     uint32_t member; /* 0: not known */
     struct cursor
         key;       /* borrowed; the candidate that has set OWN_MEMBER and the next four fields */
@@ -77,10 +77,10 @@ struct own_member { /* memory for own_member_put() */
     uint8_t value[5 + STATE_SHORT_KEY_MAX];
 };
 
-struct own_contestant own_contestant(const struct state *s, uint64_t lease);
+struct candidate_flags candidate_flags_find(const struct state *s, uint64_t lease);
 uint32_t own_count(const struct state *s, uint64_t lease); /* counts the lease's internal keys */
 bool own_is_evicted(const struct state *s, uint64_t lease);
-bool own_is_named_by(const struct own_contestant *c, const void *key, size_t key_size);
+bool own_is_named_by(const struct candidate_flags *c, const void *key, size_t key_size);
 /* Returns true if the lease's OWN_MEMBER flag was set by a candidate other than `key`, and that
  * candidate is still in its queue. */
 bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_t key_size);
@@ -89,7 +89,7 @@ bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_
  * flag, and the span of all its flags. The results borrow from `memory`. */
 struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_t lease,
                             struct own_key *memory);
-struct state_op own_member_put(uint64_t lease, const struct own_contestant *c,
+struct state_op own_member_put(uint64_t lease, const struct candidate_flags *c,
                                struct own_member *memory);
 struct span own_marks_span(uint64_t lease, struct own_key memory[2]);
 

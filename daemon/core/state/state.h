@@ -179,7 +179,7 @@ struct state_line {
 
 /* Returns the length of the prefix NAME/ if the key is that of a lock candidate, and otherwise 0.
  * Only the key and the lease of `kv` are used. */
-uint16_t state_contestant_prefix(const struct state_kv *kv);
+uint16_t state_candidate_prefix(const struct state_kv *kv);
 /* Finds the first lock queue with this name or a higher one. Returns false if there is none. */
 bool state_line_from(const struct state *s, const void *name, size_t name_size,
                      struct state_line *out);

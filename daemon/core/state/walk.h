@@ -23,7 +23,7 @@ const struct state_op *walk_next(struct walk *w);     /* NULL: there are no more
 void walk_done(struct walk *w);
 
 enum {
-    STATE_CONTESTANT_VALUE_MAX = 4096, /* bytes; with a longer value it counts as another key */
+    STATE_CANDIDATE_VALUE_MAX = 4096, /* bytes; with a longer value it counts as another key */
     STATE_SESSION_TTL_MAX_S = 600,
 };
 
@@ -31,7 +31,7 @@ enum {
 enum state_growth {
     /* by internal flags, the host in a job's record, or not at all */
     STATE_GROWS_BY_MARKS,
-    STATE_GROWS_BY_CONTESTANT, /* by a lock candidate's key or lease */
+    STATE_GROWS_BY_CANDIDATE, /* by a lock candidate's key or lease */
     STATE_GROWS_BY_SESSION,    /* by a lone grant: a client of etcd may want a lock */
     STATE_GROWS_FOR_LONG,      /* by a lone grant with a longer TTL, or a new record */
     STATE_GROWS_BY_KEY,

@@ -80,11 +80,11 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
     const bool is_paused = pauses_find(state, name).revision != 0;
 
     r->hosts->units = of_holder.units;
-    (void)add_member(r, own_contestant(state, at.lease).member);
+    (void)add_member(r, candidate_flags_find(state, at.lease).member);
     for (uint32_t place = 1;
          place <= LOCK_HOSTS_MAX && state_behind(state, at.key, at.key_size, &at); place++) {
         const struct note n = notes_find(state, name, at.lease);
-        const struct lock_unready host = {.member = own_contestant(state, at.lease).member,
+        const struct lock_unready host = {.member = candidate_flags_find(state, at.lease).member,
                                           .place = place};
         const uint32_t obstacles = standby_obstacles(&facts, &at, 0);
 

@@ -64,7 +64,7 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
                      .end = log ? end_before(log, after) : nullptr};
     const struct node_member_health *member = look_member(l, k.holder.member);
 
-    k.renews_often = k.is_supervised || own_contestant(state, lease).yields;
+    k.renews_often = k.is_supervised || candidate_flags_find(state, lease).yields;
     k.silent_ms = k.is_supervised && member ? member->silent_ms : 0;
     return k;
 }

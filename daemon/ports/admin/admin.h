@@ -50,7 +50,7 @@ enum admin_kind {
     ADMIN_ONCE = 1,
     ADMIN_RENEWAL, /* is answered once, and its client would lose a lease if it were disconnected */
     /* The remaining kinds identify the client as a sidecar. */
-    ADMIN_CONTESTANT, /* a request of a lock candidate; is answered once */
+    ADMIN_LOCK_CANDIDATE, /* a request of a lock candidate; is answered once */
     /* Sends replies until the client disconnects. With `force`, an overflow connection may use
      * it. */
     ADMIN_WATCH,

@@ -70,7 +70,7 @@ static uint32_t timeout_of(const struct admin_request *r)
  * watch as a sidecar, but with `force`, and does not count. */
 static bool shows_sidecar(enum admin_kind kind, const struct admin_request *r)
 {
-    return kind >= ADMIN_CONTESTANT && !(kind == ADMIN_WATCH && r->force);
+    return kind >= ADMIN_LOCK_CANDIDATE && !(kind == ADMIN_WATCH && r->force);
 }
 
 void admin_command_run(struct admin_conn *c, struct admin_request *request)

@@ -157,7 +157,7 @@ bool exchange_has_room(void *exchange)
 {
     const struct exchange *x = exchange;
 
-    if ((x->is_held || (x->call && x->call->contestant)) && http_has_ended(x->request)) {
+    if ((x->is_held || (x->call && x->call->candidate)) && http_has_ended(x->request)) {
         return false;
     }
     return !has_backlog(x) && http_unsent(x->request) < HTTP_UNREAD_MAX &&

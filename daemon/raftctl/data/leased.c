@@ -8,7 +8,7 @@
 
 struct search {
     struct leased *found;
-    bool wants_contestants;
+    bool wants_candidates;
 };
 
 static void copy_name(const struct state_kv *kv, char name[LEASED_NAME_SIZE])
@@ -26,7 +26,7 @@ static bool note_key(void *arg, const struct state_kv *kv)
     const struct search *search = arg;
     struct leased *l = search->found;
 
-    if (kv->lease == 0 || (state_contestant_prefix(kv) > 0) != search->wants_contestants) {
+    if (kv->lease == 0 || (state_candidate_prefix(kv) > 0) != search->wants_candidates) {
         return true;
     }
     l->count++;
@@ -49,7 +49,7 @@ static bool may_name_leader(const struct state_kv *kv)
     const size_t size = kv->key_size, start = strlen(drbd), end = strlen(lavinmq);
 
     if (kv->lease) {
-        return state_contestant_prefix(kv) == 0;
+        return state_candidate_prefix(kv) == 0;
     }
     return (size > start && memcmp(kv->key, drbd, start) == 0) ||
            (size > end && memcmp(kv->key + size - end, lavinmq, end) == 0);

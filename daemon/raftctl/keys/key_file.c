@@ -193,7 +193,7 @@ static int read_line(struct lines *l, const struct text_line *line, struct ctl_e
         return e->code;
     }
     /* Without its lease, the key of a lock candidate would block an election of etcd for ever. */
-    if (lease_is_contestant(l->key.data, l->key.size, buf_str(&l->lease))) {
+    if (lease_is_candidate_key(l->key.data, l->key.size, buf_str(&l->lease))) {
         key_list_skip_leased(l->list, l->key.data, l->key.size, 1);
         return 0;
     }

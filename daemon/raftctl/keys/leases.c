@@ -132,10 +132,10 @@ void render_leases(const struct result *r, struct buf *out)
     }
 }
 
-bool lease_is_contestant(const void *key, size_t key_size, const char *lease)
+bool lease_is_candidate_key(const void *key, size_t key_size, const char *lease)
 {
     struct state_kv kv = {.key = key, .key_size = (uint16_t)key_size};
 
     return kv.key_size == key_size && units_parse_hex_id(lease, &kv.lease) == 0 &&
-           state_contestant_prefix(&kv) > 0;
+           state_candidate_prefix(&kv) > 0;
 }

@@ -13,6 +13,6 @@ call_fn leases_list;
 
 /* Returns true if the key has the form NAME/LEASE of a lock candidate. `lease` is an id as raftd
  * writes it, or "". */
-bool lease_is_contestant(const void *key, size_t key_size, const char *lease);
+bool lease_is_candidate_key(const void *key, size_t key_size, const char *lease);
 
 #endif

@@ -70,7 +70,7 @@ static struct client_group *group_of(struct clients *c, const json_t *listed, co
     const char *text = buf_str(&key), *slash = memrchr(text, '/', key.size);
     terminal_label(&name, text, slash ? (size_t)(slash + 1 - text) : 0);
     struct client_group *group = find_group(c, buf_str(&name));
-    if (lease_is_contestant(text, key.size, lease)) {
+    if (lease_is_candidate_key(text, key.size, lease)) {
         group = group && group->is_queue ? group : NULL;
     } else if (!group && !c->began) {
         group = add_group(c, buf_str(&name));

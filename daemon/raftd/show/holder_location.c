@@ -160,7 +160,7 @@ static raft_id find_holder(const struct server *s, const char *name, struct dns_
         out->finding = code == -RD_ENOT_FOUND ? DNS_NO_HOLDER : DNS_UNSURE;
         return 0;
     }
-    const struct own_contestant c = own_contestant(node_state(s->node), line.first.lease);
+    const struct candidate_flags c = candidate_flags_find(node_state(s->node), line.first.lease);
     out->finding = c.is_evicted ? DNS_NO_HOLDER : DNS_FOUND;
     out->value = cursor_over(line.first.value, line.first.value_size);
     return c.member;

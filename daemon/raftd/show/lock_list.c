@@ -46,7 +46,7 @@ static void put_waiting(struct jw *j, const struct state *state, const struct st
     jw_array(j, "waiting_members");
     for (uint32_t i = 0; i < LOCK_LIST_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
          i++) {
-        lock_changes_put_member(j, NULL, own_contestant(state, at.lease).member);
+        lock_changes_put_member(j, NULL, candidate_flags_find(state, at.lease).member);
     }
     jw_array_end(j);
 }

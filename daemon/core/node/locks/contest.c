@@ -8,10 +8,10 @@
 #include "base/err.h"
 #include "core/state/own.h"
 
-void contest_init(struct contest *c, const void *name, size_t name_size, uint64_t lease)
+void lock_queue_init(struct lock_queue_entry *c, const void *name, size_t name_size, uint64_t lease)
 {
     rd_assert(name_size <= STATE_NAME_MAX);
-    *c = (struct contest){.lease = lease, .prefix_size = (uint16_t)(name_size + 1)};
+    *c = (struct lock_queue_entry){.lease = lease, .prefix_size = (uint16_t)(name_size + 1)};
     if (name_size > 0) {
         memcpy(c->own.bytes, name, name_size);
     }
@@ -22,20 +22,20 @@ void contest_init(struct contest *c, const void *name, size_t name_size, uint64_
 
 /* ---- Entering and leaving ---- */
 
-static struct state_op own_op(const struct contest *c, enum state_op_type type)
+static struct state_op own_op(const struct lock_queue_entry *c, enum state_op_type type)
 {
     return (struct state_op){
         .type = type, .key = c->own.bytes, .key_size = c->own.size, .lease = c->lease};
 }
 
-static struct state_compare compare_of(const struct contest_key *key, enum state_compare_type type,
+static struct state_compare compare_of(const struct lock_queue_key *key, enum state_compare_type type,
                                        uint64_t number)
 {
     return (struct state_compare){
         .type = type, .key = key->bytes, .key_size = key->size, .number = number};
 }
 
-static struct blob *delete_if(const struct contest *c, struct state_compare compare)
+static struct blob *delete_if(const struct lock_queue_entry *c, struct state_compare compare)
 {
     const struct state_op delete = own_op(c, STATE_OP_DELETE);
 
@@ -44,7 +44,7 @@ static struct blob *delete_if(const struct contest *c, struct state_compare comp
 
 /* Returns a transaction that deletes the candidate's key if the key has lost its lease. Such a key
  * has left the queue, and with its old create revision it would return ahead of the holder. */
-static struct blob *delete_if_detached(const struct contest *c)
+static struct blob *delete_if_detached(const struct lock_queue_entry *c)
 {
     struct state_compare is_detached = compare_of(&c->own, STATE_COMPARE_LEASE, c->lease);
 
@@ -52,9 +52,9 @@ static struct blob *delete_if_detached(const struct contest *c)
     return delete_if(c, is_detached);
 }
 
-static struct state_op member_put(const struct contest *c, struct own_member *memory)
+static struct state_op member_put(const struct lock_queue_entry *c, struct own_member *memory)
 {
-    const struct own_contestant says = {.member = c->member,
+    const struct candidate_flags says = {.member = c->member,
                                         .key = cursor_over(c->own.bytes, c->own.size),
                                         .yields = c->yields,
                                         .is_unfit = c->is_unfit,
@@ -64,11 +64,11 @@ static struct state_op member_put(const struct contest *c, struct own_member *me
     return own_member_put(c->lease, &says, memory);
 }
 
-struct blob *contest_enter(const struct contest *c, const void *value, size_t value_size,
+struct blob *lock_queue_enter(const struct lock_queue_entry *c, const void *value, size_t value_size,
                            uint64_t grant_ttl_s)
 {
     struct state_op put = own_op(c, STATE_OP_PUT);
-    struct blob *first = c->only_contestants ? delete_if_detached(c) : NULL;
+    struct blob *first = c->only_candidates ? delete_if_detached(c) : NULL;
     struct state_txn txn;
     struct own_member mark;
 
@@ -96,9 +96,9 @@ struct blob *contest_enter(const struct contest *c, const void *value, size_t va
     return whole;
 }
 
-struct blob *contest_mark(const struct contest *c, const struct state *state)
+struct blob *lock_queue_update_flag(const struct lock_queue_entry *c, const struct state *state)
 {
-    const struct own_contestant known = own_contestant(state, c->lease);
+    const struct candidate_flags known = candidate_flags_find(state, c->lease);
     struct own_member mark;
     struct state_txn txn;
     const struct state_op put = member_put(c, &mark);
@@ -119,17 +119,17 @@ struct blob *contest_mark(const struct contest *c, const struct state *state)
     return state_txn_blob(&txn);
 }
 
-void contest_entered(struct contest *c, const struct state_answer *found)
+void lock_queue_entered(struct lock_queue_entry *c, const struct state_answer *found)
 {
     c->own.fence = answer_key(found, 0).create_revision;
 }
 
-struct blob *contest_leave(const struct contest *c)
+struct blob *lock_queue_leave(const struct lock_queue_entry *c)
 {
     return delete_if(c, compare_of(&c->own, STATE_COMPARE_MOD_REVISION, c->own.fence));
 }
 
-void contest_require(const struct state_kv *key, struct state_txn *txn)
+void lock_queue_require(const struct state_kv *key, struct state_txn *txn)
 {
     struct state_compare is_same = {.type = STATE_COMPARE_CREATE_REVISION,
                                     .key = key->key,
@@ -142,12 +142,12 @@ void contest_require(const struct state_kv *key, struct state_txn *txn)
     txn->compares[txn->compares_count++] = is_same;
 }
 
-struct blob *contest_give_up(const struct contest *c)
+struct blob *lock_queue_give_up(const struct lock_queue_entry *c)
 {
     struct state_txn txn;
 
     state_txn_init(&txn);
-    contest_require(&(struct state_kv){.key = c->ahead.bytes,
+    lock_queue_require(&(struct state_kv){.key = c->ahead.bytes,
                                        .key_size = c->ahead.size,
                                        .create_revision = c->ahead.fence,
                                        .lease = c->ahead_lease},
@@ -156,19 +156,19 @@ struct blob *contest_give_up(const struct contest *c)
     return state_txn_blob(&txn);
 }
 
-struct blob *contest_resign(const struct contest *c)
+struct blob *lock_queue_resign(const struct lock_queue_entry *c)
 {
     return delete_if(c, compare_of(&c->own, STATE_COMPARE_LEASE, c->lease));
 }
 
 /* ---- The queue ---- */
 
-bool contest_own_key(const struct contest *c, const struct state *state, struct state_kv *out)
+bool lock_queue_own_key(const struct lock_queue_entry *c, const struct state *state, struct state_kv *out)
 {
     return state_get(state, c->own.bytes, c->own.size, out) && out->lease == c->lease;
 }
 
-static int first_contestant(const struct contest *c, const struct state *state,
+static int first_candidate(const struct lock_queue_entry *c, const struct state *state,
                             struct state_kv *out)
 {
     size_t name_size = c->prefix_size - 1U;
@@ -182,7 +182,7 @@ static int first_contestant(const struct contest *c, const struct state *state,
     return 0;
 }
 
-static int first_key(const struct contest *c, const struct state *state, uint64_t revision,
+static int first_key(const struct lock_queue_entry *c, const struct state *state, uint64_t revision,
                      struct state_kv *out)
 {
     uint8_t end[STATE_KEY_MAX];
@@ -208,16 +208,16 @@ static int first_key(const struct contest *c, const struct state *state, uint64_
     return code;
 }
 
-int contest_holder(const struct contest *c, const struct state *state, uint64_t revision,
+int lock_queue_holder(const struct lock_queue_entry *c, const struct state *state, uint64_t revision,
                    struct state_kv *out)
 {
-    return c->only_contestants ? first_contestant(c, state, out)
+    return c->only_candidates ? first_candidate(c, state, out)
                                : first_key(c, state, revision, out);
 }
 
 /* Returns true if the key still has its place in the queue, and gets it in `kv`. A key that was
  * deleted and put again has lost its place. */
-static bool is_in_line(const struct contest_key *key, const struct state *state,
+static bool is_in_line(const struct lock_queue_key *key, const struct state *state,
                        struct state_kv *kv)
 {
     return key->fence && state_get(state, key->bytes, key->size, kv) &&
@@ -225,14 +225,14 @@ static bool is_in_line(const struct contest_key *key, const struct state *state,
 }
 
 /* Gets the key to wait for: the candidate directly ahead, because that one changes rarely, or else
- * the holder. Returns 0 or an error of contest_holder(). */
-static int find_ahead(const struct contest *c, const struct state *state, struct state_kv *out)
+ * the holder. Returns 0 or an error of lock_queue_holder(). */
+static int find_ahead(const struct lock_queue_entry *c, const struct state *state, struct state_kv *out)
 {
     return state_ahead(state, c->own.bytes, c->own.size, out) ? 0
-                                                              : contest_holder(c, state, 0, out);
+                                                              : lock_queue_holder(c, state, 0, out);
 }
 
-int contest_look(struct contest *c, const struct state *state)
+int lock_queue_check(struct lock_queue_entry *c, const struct state *state)
 {
     const struct state_lease *lease = state_lease(state, c->lease);
     struct state_kv own, ahead;
@@ -241,28 +241,28 @@ int contest_look(struct contest *c, const struct state *state)
         return -RD_ENO_LEASE;
     }
     if (is_in_line(&c->ahead, state, &ahead) && ahead.lease == c->ahead_lease) {
-        return CONTEST_WAITS;
+        return LOCK_QUEUE_WAITS;
     }
     int code = find_ahead(c, state, &ahead);
     if (code) {
         return code;
     }
     if (span_order(ahead.key, ahead.key_size, own.key, own.key_size) == 0) {
-        return CONTEST_HOLDS;
+        return LOCK_QUEUE_HOLDS;
     }
     c->ahead.fence = ahead.create_revision;
     c->ahead_lease = ahead.lease;
     c->ahead.size = ahead.key_size < sizeof c->ahead.bytes ? ahead.key_size : 0;
     memcpy(c->ahead.bytes, ahead.key, c->ahead.size);
-    return CONTEST_WAITS;
+    return LOCK_QUEUE_WAITS;
 }
 
-struct watch *contest_watch(const struct contest *c, const struct state *state, uint64_t token)
+struct watch *lock_queue_watch(const struct lock_queue_entry *c, const struct state *state, uint64_t token)
 {
     uint8_t end[STATE_KEY_MAX];
     struct watch_wish wish = {.span = span_of_prefix(c->own.bytes, c->prefix_size, end),
                               .no_puts = c->lease != 0,
-                              .is_line = c->only_contestants,
+                              .is_line = c->only_candidates,
                               .token = token};
 
     wish.span.end_size = wish.is_line ? 0 : wish.span.end_size;

@@ -10,27 +10,27 @@ struct blob *eviction_txn(const struct state_kv *holder)
     struct state_txn txn;
 
     state_txn_init(&txn);
-    contest_require(holder, &txn);
+    lock_queue_require(holder, &txn);
     txn.ops[txn.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_EVICTED, holder->lease, &key);
     return state_txn_blob(&txn);
 }
 
 /* ---- After a loss of entries ---- */
 
-static bool note_contestant(void *contests, const struct state_kv *kv)
+static bool detect_candidate(void *is_candidate, const struct state_kv *kv)
 {
-    *(bool *)contests = state_contestant_prefix(kv) > 0;
-    return !*(bool *)contests;
+    *(bool *)is_candidate = state_candidate_prefix(kv) > 0;
+    return !*(bool *)is_candidate;
 }
 
-static void evict_if_it_contests(struct state *state, uint64_t lease, struct state_rows *rows)
+static void evict_if_candidate(struct state *state, uint64_t lease, struct state_rows *rows)
 {
     struct own_key key;
     const struct state_op put = own_mark_op(STATE_OP_PUT, OWN_EVICTED, lease, &key);
-    bool contests = false;
+    bool is_candidate = false;
 
-    state_each_leased(state, lease, note_contestant, &contests);
-    if (contests) {
+    state_each_leased(state, lease, detect_candidate, &is_candidate);
+    if (is_candidate) {
         state_amend(state, &put, rows);
     }
 }
@@ -39,7 +39,7 @@ void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *
 {
     for (const struct state_lease *lease = state_lease_from(s, 0); lease;
          lease = state_lease_from(s, lease->id + 1)) {
-        evict_if_it_contests(s, lease->id, rows);
+        evict_if_candidate(s, lease->id, rows);
     }
     permit_drop(s, rows);
     if (state_level(s) > 1) {

@@ -77,7 +77,7 @@ static bool has_holder(const struct lock_record *r, const struct state_kv *holde
 const struct lock_record *lock_history_of(const struct lock_history *h,
                                           const struct state_kv *holder)
 {
-    uint16_t prefix_size = state_contestant_prefix(holder);
+    uint16_t prefix_size = state_candidate_prefix(holder);
     const struct lock_record *r = prefix_size ? find(h, holder->key, prefix_size - 1U) : NULL;
 
     return r && has_holder(r, holder) ? r : NULL;
@@ -304,8 +304,8 @@ static void begin_log(struct lock_record *r, const struct state_kv *holder, uint
 static void take_holder(struct lock_record *r, const struct event *e, const struct state_kv *holder)
 {
     const struct state_lease *lease = state_lease(e->state, holder->lease);
-    const struct own_contestant marks =
-        lease ? own_contestant(e->state, holder->lease) : (struct own_contestant){0};
+    const struct candidate_flags marks =
+        lease ? candidate_flags_find(e->state, holder->lease) : (struct candidate_flags){0};
 
     if (!r->fence) {
         r->busy_ms = e->at_ms;

@@ -22,7 +22,7 @@ static enum state_growth growth_of(const void *txn, size_t size)
  * few. */
 static uint64_t limit_of(uint64_t quota, enum state_growth growth)
 {
-    static const uint8_t quarters[] = {[STATE_GROWS_BY_CONTESTANT] = 4,
+    static const uint8_t quarters[] = {[STATE_GROWS_BY_CANDIDATE] = 4,
                                        [STATE_GROWS_BY_SESSION] = 2,
                                        [STATE_GROWS_FOR_LONG] = 1,
                                        [STATE_GROWS_BY_KEY] = 0};
@@ -69,7 +69,7 @@ bool node_quota_is_full(const struct node *n, struct buf *why)
     buf_printf(why,
                "), so new keys%s are refused: delete keys or leases, or raise "
                "storage.state_max_bytes on all nodes",
-               is_full(used, limit_of(quota, STATE_GROWS_BY_CONTESTANT)) ? ", leases and locks"
+               is_full(used, limit_of(quota, STATE_GROWS_BY_CANDIDATE)) ? ", leases and locks"
                : is_full(used, limit_of(quota, STATE_GROWS_BY_SESSION))  ? " and leases"
                                                                          : "");
     return true;

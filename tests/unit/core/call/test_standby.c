@@ -19,13 +19,13 @@ static void apply_op(struct state_op op)
 
 static void enter(uint64_t lease, raft_id member, bool yields, bool is_unfit)
 {
-    struct contest contest;
+    struct lock_queue_entry contest;
 
-    contest_init(&contest, "a", 1, lease);
+    lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
     contest.yields = yields;
     contest.is_unfit = is_unfit;
-    apply(contest_enter(&contest, NULL, 0, HOUR_MS / 1000));
+    apply(lock_queue_enter(&contest, NULL, 0, HOUR_MS / 1000));
 }
 
 static void note(uint64_t lease, uint32_t flags)

@@ -233,13 +233,13 @@ static void the_revocation_outlasts_a_time_without_a_leader(void **state)
 
 static void enter(uint64_t lease, raft_id member)
 {
-    struct contest contest;
+    struct lock_queue_entry contest;
 
-    contest_init(&contest, "a", 1, lease);
+    lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
     contest.yields = true;
     succeeds(desk.rig,
-             transact(desk.rig, 1, contest_enter(&contest, NULL, 0, lease == LEASE ? 0 : 3600)));
+             transact(desk.rig, 1, lock_queue_enter(&contest, NULL, 0, lease == LEASE ? 0 : 3600)));
 }
 
 static void open_with_holder(void **state)

@@ -131,8 +131,8 @@ static void the_flags_say_how_it_runs(void **state)
     assert_false(check(TXN(GET(A ",'serializable':true"), GET(A)), ETCD_OK).is_serializable);
     assert_false(check(IF(A), ETCD_OK).is_serializable);
     /* The key is "a/f". */
-    assert_true(check(IF("'key':'YS9m','target':'LEASE','lease':15"), ETCD_OK).needs_contest);
-    assert_false(check(IF("'key':'YS9m','target':'LEASE','lease':14"), ETCD_OK).needs_contest);
+    assert_true(check(IF("'key':'YS9m','target':'LEASE','lease':15"), ETCD_OK).compares_candidate);
+    assert_false(check(IF("'key':'YS9m','target':'LEASE','lease':14"), ETCD_OK).compares_candidate);
 }
 
 int main(void)

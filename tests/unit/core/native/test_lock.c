@@ -1,4 +1,4 @@
-/* Random steps on the lock "m", compared with a model: lock.c, and contest.c with only_contestants. */
+/* Random steps on the lock "m", compared with a model: lock.c, and contest.c with only_candidates. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,7 +15,7 @@
 enum { CLIENTS = 6, NATIVE = 4, SEEDS = 60, STEPS = 300, MANY = 20 };
 
 struct client {
-    struct contest contest; /* those from NATIVE on are clients of etcd */
+    struct lock_queue_entry contest; /* those from NATIVE on are clients of etcd */
     uint64_t place;         /* in the model: the revision at which it entered; 0: not in the line */
     uint64_t ahead;         /* the place before its own, at its last look; 0: none */
 };
@@ -80,10 +80,10 @@ static bool holds(uint64_t place)
 static void enter(struct client *c)
 {
     struct state_answer *found = mem_zalloc(sizeof *found);
-    const struct state_result r = apply(contest_enter(&c->contest, "v", 1, 0), found);
+    const struct state_result r = apply(lock_queue_enter(&c->contest, "v", 1, 0), found);
 
     check(r.code == 0);
-    contest_entered(&c->contest, found);
+    lock_queue_entered(&c->contest, found);
     answer_free(found);
     c->place = c->place ? c->place : r.revision;
     check(c->contest.own.fence == c->place);
@@ -91,7 +91,7 @@ static void enter(struct client *c)
 
 static void resign(struct client *c)
 {
-    check(apply(contest_resign(&c->contest), NULL).code == (c->place ? 0 : -RD_ECONFLICT));
+    check(apply(lock_queue_resign(&c->contest), NULL).code == (c->place ? 0 : -RD_ECONFLICT));
     c->place = 0;
 }
 
@@ -105,7 +105,7 @@ static void revoke_lease(struct client *c)
 /* For a client of etcd, such a key keeps its place. */
 static void detach(struct client *c)
 {
-    if (c->contest.only_contestants) {
+    if (c->contest.only_candidates) {
         run(STATE_OP_PUT, c->contest.own.bytes, c->contest.own.size, state_index(s) % 2);
         c->place = 0;
     }
@@ -114,12 +114,12 @@ static void detach(struct client *c)
 /* A client of etcd also waits for keys that are no contestants. */
 static void look(struct client *c)
 {
-    int verdict = contest_look(&c->contest, s);
+    int verdict = lock_queue_check(&c->contest, s);
 
     check((verdict == -RD_ENO_LEASE) == !c->place);
-    check(verdict != CONTEST_HOLDS || holds(c->place));
+    check(verdict != LOCK_QUEUE_HOLDS || holds(c->place));
     c->ahead = 0;
-    if (verdict == CONTEST_WAITS && c->contest.only_contestants) {
+    if (verdict == LOCK_QUEUE_WAITS && c->contest.only_candidates) {
         c->ahead = c->contest.ahead.fence;
         check(is_taken(c->ahead) && c->ahead < c->place);
     }
@@ -128,7 +128,7 @@ static void look(struct client *c)
 static void give_up(struct client *c)
 {
     if (c->ahead) {
-        int code = apply(contest_give_up(&c->contest), NULL).code;
+        int code = apply(lock_queue_give_up(&c->contest), NULL).code;
 
         check(code == (is_taken(c->ahead) ? 0 : -RD_ECONFLICT));
         c->place = code ? c->place : 0;
@@ -171,9 +171,9 @@ static void begin(unsigned other_keys)
     }
     for (unsigned i = 0; i < CLIENTS; i++) {
         clients[i] = (struct client){0};
-        contest_init(&clients[i].contest, name->data, name->size,
+        lock_queue_init(&clients[i].contest, name->data, name->size,
                      i ? 7ULL * i : STATE_LEASE_ID_MAX);
-        clients[i].contest.only_contestants = i < NATIVE;
+        clients[i].contest.only_candidates = i < NATIVE;
         run(STATE_OP_GRANT, NULL, 0, clients[i].contest.lease);
     }
 }
@@ -190,7 +190,7 @@ static void take_step(struct prng *p)
     const struct state_kv holder = lock_holder(s, name);
     check(holder.lease ? holds(holder.create_revision) : !place_before(UINT64_MAX));
     check((lock_mark(&holder) == mark) == (holder.mod_revision == before.mod_revision));
-    check(contest_own_key(&c->contest, s, &(struct state_kv){0}) == (c->place != 0));
+    check(lock_queue_own_key(&c->contest, s, &(struct state_kv){0}) == (c->place != 0));
 }
 
 static void the_lock_agrees_with_its_model(void **state)

@@ -36,12 +36,12 @@ static void apply(struct blob *txn)
 /* Leases are numbered in the order of the line. */
 static void enter(uint64_t lease, raft_id member, bool yields, uint64_t ttl_s)
 {
-    struct contest contest;
+    struct lock_queue_entry contest;
 
-    contest_init(&contest, "a", 1, lease);
+    lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
     contest.yields = yields;
-    apply(contest_enter(&contest, NULL, 0, ttl_s));
+    apply(lock_queue_enter(&contest, NULL, 0, ttl_s));
 }
 
 static void evict(uint64_t lease)
@@ -62,7 +62,7 @@ static const char *line_text(void)
     assert_true(state_line_from(state_now(), "a", 1, &line));
     struct state_kv kv = line.first;
     do {
-        const struct own_contestant marks = own_contestant(state_now(), kv.lease);
+        const struct candidate_flags marks = candidate_flags_find(state_now(), kv.lease);
 
         size += (size_t)snprintf(text + size, sizeof text - size, "%u%s%s", (unsigned)kv.lease,
                                  marks.is_asked ? "!" : "", marks.is_starting ? "*" : "");
@@ -75,7 +75,7 @@ static const char *answer_with(uint64_t lease)
 {
     struct client renewal;
 
-    desk_until(own_contestant(state_now(), lease).is_starting);
+    desk_until(candidate_flags_find(state_now(), lease).is_starting);
     desk_native(&renewal, desk.socket, NATIVE_RENEW, NULL, NULL, LEASE(lease), 0);
     (void)desk_answer(&renewal);
     return desk_answer(&c);
@@ -224,7 +224,7 @@ static struct client *ask_for_10_s(enum native_op op, struct admin_request reque
 /* It shows that it is alive, and confirms nothing new. */
 static uint64_t await_choice(uint64_t lease, uint64_t confirmed)
 {
-    desk_until(own_contestant(state_now(), lease).chosen_at > confirmed);
+    desk_until(candidate_flags_find(state_now(), lease).chosen_at > confirmed);
     return hold_consulting(lease, confirmed);
 }
 
@@ -331,7 +331,7 @@ static void a_step_down_prefers_another_member_with_a_program(void **state)
     enter(4, 3, true, LONG_S);
     (void)desk_answer(
         ask(NATIVE_HOLD, (struct admin_request){.lease = 3, .yields = true, .unfit = true}));
-    desk_until(own_contestant(state_now(), 3).is_unfit);
+    desk_until(candidate_flags_find(state_now(), 3).is_unfit);
     assert_refused(TO(2), -RD_ENO_TARGET, "cannot run its program");
     (void)ask(NATIVE_MOVE, TO(0));
     (void)answer_with(4);
@@ -356,7 +356,7 @@ static void a_late_move_neither_passes_nor_asks_another_holder(void **state)
         apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = lease}));
         desk_until(!c.call);
         assert_int_equal(strtoul(line_text(), NULL, 10) / (steps > 2 ? 1 : 100), lease + 1);
-        assert_int_equal(own_contestant(state_now(), lease + 1).is_asked, steps > 2);
+        assert_int_equal(candidate_flags_find(state_now(), lease + 1).is_asked, steps > 2);
     }
 }
 
@@ -368,7 +368,7 @@ static void a_step_down_asks_only_the_holder_that_it_has_found(void **state)
     }
     desk_run(100);
     (void)ask(NATIVE_MOVE, TO(0));
-    desk_until(own_contestant(state_now(), 2).is_starting);
+    desk_until(candidate_flags_find(state_now(), 2).is_starting);
     apply(state_txn_of(NULL, &(struct state_op){.type = STATE_OP_REVOKE, .lease = 1}));
     assert_int_equal(desk_failure(&c), -RD_ETRANSFER);
     assert_string_equal(line_text(), "2*3");
@@ -392,8 +392,8 @@ static void a_second_lock_of_a_lease_changes_nothing_for_the_first(void **state)
     enter(1, 1, true, LONG_S);
     desk_native(&c, desk.port, NATIVE_LOCK, "b", "v", (struct admin_request){.lease = 1}, 0);
     (void)desk_answer(&c);
-    assert_true(own_contestant(state_now(), 1).member == 1 &&
-                own_contestant(state_now(), 1).yields);
+    assert_true(candidate_flags_find(state_now(), 1).member == 1 &&
+                candidate_flags_find(state_now(), 1).yields);
     desk_native(&c, desk.port, NATIVE_MOVE, "b", NULL, TO(0), 0);
     assert_int_equal(desk_failure(&c), -RD_ETRANSFER_FAILED);
 }
@@ -530,7 +530,7 @@ static void a_renewal_gives_a_contestant_its_missing_member(void **state)
     uint64_t revision = state_revision(state_now()) + 1;
     desk_native(&other, desk.port, NATIVE_HOLD, "a", NULL, LEASE(1), 0);
     (void)desk_answer(ask(NATIVE_HOLD, LEASE(1)));
-    desk_until(own_contestant(state_now(), 1).yields);
+    desk_until(candidate_flags_find(state_now(), 1).yields);
     assert_has(desk_answer(ask(NATIVE_HOLDER, TO(0))), "\"member\":2");
     (void)desk_answer(ask(NATIVE_HOLD, LEASE(1)));
     desk_run(100);
@@ -683,7 +683,7 @@ static void a_slow_provider_is_no_reason_for_the_last_resort(void **state)
 
     line_up_with_a_typo(state, NOTE_CONSULTS);
     (void)ask_for_10_s(NATIVE_MOVE, TO(0));
-    desk_until(own_contestant(state_now(), 3).is_starting);
+    desk_until(candidate_flags_find(state_now(), 3).is_starting);
     desk_native(&renewal, desk.socket, NATIVE_RENEW, NULL, NULL, LEASE(3), 0);
     (void)desk_answer(&renewal);
     desk_run(5000);

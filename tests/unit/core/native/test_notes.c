@@ -41,13 +41,13 @@ static void open_line(void **state)
 {
     desk_open(state, 3, 2);
     for (uint64_t lease = 1; lease <= 2; lease++) {
-        struct contest contest;
+        struct lock_queue_entry contest;
 
-        contest_init(&contest, "a", 1, lease);
+        lock_queue_init(&contest, "a", 1, lease);
         contest.member = desk.id;
         contest.yields = true;
         (void)succeeds(desk.rig,
-                       transact(desk.rig, desk.id, contest_enter(&contest, NULL, 0, 3600)));
+                       transact(desk.rig, desk.id, lock_queue_enter(&contest, NULL, 0, 3600)));
     }
 }
 
@@ -76,7 +76,7 @@ static void no_other_contestant_becomes_starting(void **state)
     open_line(state);
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
         hold(requests[i]);
-        assert_false(own_contestant(state_now(), requests[i].lease).is_starting);
+        assert_false(candidate_flags_find(state_now(), requests[i].lease).is_starting);
     }
 }
 
@@ -92,7 +92,7 @@ static void a_holder_that_stops_by_itself_is_not_asked(void **state)
     assert_int_equal(observer.messages, 2);
     assert_has(ask(NATIVE_HOLDER, NOTHING), "\"stopping\":true");
     assert_null(strstr(ask(NATIVE_HOLD, stops), "stopping"));
-    assert_false(own_contestant(state_now(), 1).is_asked);
+    assert_false(candidate_flags_find(state_now(), 1).is_asked);
 
     /* The holder is on this member, but will not stay. */
     assert_has(ask(NATIVE_MOVE, SAYS(2, .member_id = desk.id)),

@@ -37,14 +37,14 @@ static void refused(enum native_op op, struct admin_request request, int code, c
 
 static void enter(uint64_t lease, raft_id member, uint32_t abilities)
 {
-    struct contest contest;
+    struct lock_queue_entry contest;
 
-    contest_init(&contest, "a", 1, lease);
+    lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
     contest.yields = true;
     contest.is_aware = abilities & NOTE_AWARE;
     contest.is_pausable = abilities & NOTE_PAUSABLE;
-    (void)succeeds(desk.rig, transact(desk.rig, desk.id, contest_enter(&contest, NULL, 0, 3600)));
+    (void)succeeds(desk.rig, transact(desk.rig, desk.id, lock_queue_enter(&contest, NULL, 0, 3600)));
     desk_run(100);
 }
 

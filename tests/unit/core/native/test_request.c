@@ -130,11 +130,11 @@ static void requests_for_locks(void **state)
         bool fits = i == 1 || i == 2;
 
         assert_non_null(native_check_key(&del));
-        assert_non_null(native_check_contestant(&contestant));
+        assert_non_null(native_check_candidate(&contestant));
         del.fence_set = true;
         contestant.lease = 1;
         assert_int_equal(!native_check_key(&del), fits);
-        assert_int_equal(!native_check_contestant(&contestant), fits);
+        assert_int_equal(!native_check_candidate(&contestant), fits);
         admin_request_done(&del);
     }
 }

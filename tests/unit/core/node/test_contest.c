@@ -12,39 +12,39 @@ static struct rig *begin(void **state)
     return g;
 }
 
-static struct contest contest_of(const char *name, uint64_t lease)
+static struct lock_queue_entry contest_of(const char *name, uint64_t lease)
 {
-    struct contest c;
+    struct lock_queue_entry c;
 
-    contest_init(&c, name, strlen(name), lease);
+    lock_queue_init(&c, name, strlen(name), lease);
     return c;
 }
 
-static struct contest enter(struct rig *g, const char *name, uint64_t lease, const char *value)
+static struct lock_queue_entry enter(struct rig *g, const char *name, uint64_t lease, const char *value)
 {
-    struct contest c = contest_of(name, lease);
+    struct lock_queue_entry c = contest_of(name, lease);
 
-    contest_entered(&c,
-                    succeeds(g, transact(g, 1, contest_enter(&c, value, strlen(value), 0)))->found);
+    lock_queue_entered(&c,
+                    succeeds(g, transact(g, 1, lock_queue_enter(&c, value, strlen(value), 0)))->found);
     return c;
 }
 
-static int look(const struct rig *g, struct contest *c)
+static int look(const struct rig *g, struct lock_queue_entry *c)
 {
-    return contest_look(c, state_at(g, 1));
+    return lock_queue_check(c, state_at(g, 1));
 }
 
-static int leave(struct rig *g, const struct contest *c)
+static int leave(struct rig *g, const struct lock_queue_entry *c)
 {
-    return rig_wait(g, transact(g, 1, contest_leave(c)))->code;
+    return rig_wait(g, transact(g, 1, lock_queue_leave(c)))->code;
 }
 
 static void assert_holder(const struct rig *g, uint64_t revision, const char *value)
 {
-    const struct contest observer = contest_of("m", 0);
+    const struct lock_queue_entry observer = contest_of("m", 0);
     struct state_kv kv;
 
-    assert_int_equal(contest_holder(&observer, state_at(g, 1), revision, &kv), 0);
+    assert_int_equal(lock_queue_holder(&observer, state_at(g, 1), revision, &kv), 0);
     assert_int_equal(kv.value_size, strlen(value));
     assert_memory_equal(kv.value, value, kv.value_size);
 }
@@ -52,20 +52,20 @@ static void assert_holder(const struct rig *g, uint64_t revision, const char *va
 static void contestants_win_in_order(void **state)
 {
     struct rig *g = begin(state);
-    struct contest a = enter(g, "m", 3, "a"), b = enter(g, "m", 1, "b"), c = enter(g, "m", 2, "c");
+    struct lock_queue_entry a = enter(g, "m", 3, "a"), b = enter(g, "m", 1, "b"), c = enter(g, "m", 2, "c");
     struct state_kv kv;
 
-    assert_int_equal(look(g, &a), CONTEST_HOLDS);
-    assert_int_equal(look(g, &c), CONTEST_WAITS);
+    assert_int_equal(look(g, &a), LOCK_QUEUE_HOLDS);
+    assert_int_equal(look(g, &c), LOCK_QUEUE_WAITS);
     assert_int_equal(c.ahead.fence, b.own.fence);
     assert_int_equal(leave(g, &b), 0);
-    assert_int_equal(look(g, &c), CONTEST_WAITS);
+    assert_int_equal(look(g, &c), LOCK_QUEUE_WAITS);
     succeeds(g, transact(g, 1, revocation_of(3)));
     assert_int_equal(look(g, &b), -RD_ENO_LEASE);
-    assert_int_equal(look(g, &c), CONTEST_HOLDS);
+    assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
     assert_holder(g, 0, "c");
     assert_holder(g, c.own.fence, "a");
-    assert_int_equal(contest_holder(&c, state_at(g, 1), a.own.fence - 1, &kv), -RD_ENOT_FOUND);
+    assert_int_equal(lock_queue_holder(&c, state_at(g, 1), a.own.fence - 1, &kv), -RD_ENOT_FOUND);
 }
 
 static void names_are_independent(void **state)
@@ -74,8 +74,8 @@ static void names_are_independent(void **state)
     const char *names[] = {"m0", "m.", "mm", "m", "", "\xff"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        struct contest c = enter(g, names[i], 1, "");
-        assert_int_equal(look(g, &c), CONTEST_HOLDS);
+        struct lock_queue_entry c = enter(g, names[i], 1, "");
+        assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
     }
 }
 
@@ -83,56 +83,56 @@ static void the_longest_name_fits_with_a_new_lease(void **state)
 {
     struct rig *g = begin(state);
     const char name[STATE_NAME_MAX] = {0};
-    struct contest c;
+    struct lock_queue_entry c;
 
-    contest_init(&c, name, sizeof name, STATE_LEASE_ID_MAX);
+    lock_queue_init(&c, name, sizeof name, STATE_LEASE_ID_MAX);
     assert_string_equal((const char *)c.own.bytes + sizeof name, "/7fffffffffffffff");
-    assert_code(rig_wait(g, transact(g, 1, contest_enter(&c, NULL, 0, 0))), -RD_ENO_LEASE);
-    contest_entered(&c, succeeds(g, transact(g, 1, contest_enter(&c, NULL, 0, 2)))->found);
-    assert_int_equal(look(g, &c), CONTEST_HOLDS);
+    assert_code(rig_wait(g, transact(g, 1, lock_queue_enter(&c, NULL, 0, 0))), -RD_ENO_LEASE);
+    lock_queue_entered(&c, succeeds(g, transact(g, 1, lock_queue_enter(&c, NULL, 0, 2)))->found);
+    assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
     run_until(g, look(g, &c) == -RD_ENO_LEASE);
 }
 
 static void a_second_attempt_keeps_the_place_and_the_key(void **state)
 {
     struct rig *g = begin(state);
-    struct contest first = enter(g, "m", 1, "old");
+    struct lock_queue_entry first = enter(g, "m", 1, "old");
 
     enter(g, "m", 2, "other");
-    struct contest second = enter(g, "m", 1, "new");
+    struct lock_queue_entry second = enter(g, "m", 1, "new");
     assert_int_equal(second.own.fence, first.own.fence);
     assert_int_equal(leave(g, &first), -RD_ECONFLICT);
-    assert_int_equal(look(g, &second), CONTEST_HOLDS);
+    assert_int_equal(look(g, &second), LOCK_QUEUE_HOLDS);
     assert_holder(g, 0, "new");
 }
 
 static void an_overtaken_attempt_spares_the_key_of_the_winner(void **state)
 {
     struct rig *g = begin(state);
-    struct contest first = contest_of("m", 1);
+    struct lock_queue_entry first = contest_of("m", 1);
 
     rig_cut(g, 3, true);
-    uint64_t token = transact(g, 3, contest_enter(&first, NULL, 0, 0));
-    struct contest second = enter(g, "m", 1, "");
-    assert_int_equal(look(g, &second), CONTEST_HOLDS);
+    uint64_t token = transact(g, 3, lock_queue_enter(&first, NULL, 0, 0));
+    struct lock_queue_entry second = enter(g, "m", 1, "");
+    assert_int_equal(look(g, &second), LOCK_QUEUE_HOLDS);
     rig_cut(g, 3, false);
-    contest_entered(&first, succeeds(g, token)->found);
+    lock_queue_entered(&first, succeeds(g, token)->found);
     assert_int_equal(leave(g, &first), -RD_ECONFLICT);
-    assert_int_equal(look(g, &second), CONTEST_HOLDS);
+    assert_int_equal(look(g, &second), LOCK_QUEUE_HOLDS);
 }
 
 static void a_key_that_returns_is_last_in_line(void **state)
 {
     struct rig *g = begin(state);
-    struct contest a = enter(g, "m", 1, ""), b = enter(g, "m", 2, "");
+    struct lock_queue_entry a = enter(g, "m", 1, ""), b = enter(g, "m", 2, "");
 
-    assert_int_equal(look(g, &b), CONTEST_WAITS);
+    assert_int_equal(look(g, &b), LOCK_QUEUE_WAITS);
     assert_int_equal(leave(g, &a), 0);
-    struct contest again = enter(g, "m", 1, "");
+    struct lock_queue_entry again = enter(g, "m", 1, "");
     assert_int_equal(leave(g, &a), -RD_ECONFLICT);
     assert_int_equal(look(g, &a), -RD_ENO_LEASE);
-    assert_int_equal(look(g, &b), CONTEST_HOLDS);
-    assert_int_equal(look(g, &again), CONTEST_WAITS);
+    assert_int_equal(look(g, &b), LOCK_QUEUE_HOLDS);
+    assert_int_equal(look(g, &again), LOCK_QUEUE_WAITS);
 }
 
 static void keys_of_one_transaction_have_one_holder(void **state)
@@ -144,12 +144,12 @@ static void keys_of_one_transaction_have_one_holder(void **state)
                 {.type = STATE_OP_PUT, .key = (const uint8_t *)"m/1", .key_size = 3}}};
 
     succeeds(g, transact(g, 1, state_txn_blob(&both)));
-    struct contest b = enter(g, "m", 2, "b"), a = enter(g, "m", 1, "a");
-    assert_int_equal(look(g, &a), CONTEST_HOLDS);
-    assert_int_equal(look(g, &b), CONTEST_WAITS);
+    struct lock_queue_entry b = enter(g, "m", 2, "b"), a = enter(g, "m", 1, "a");
+    assert_int_equal(look(g, &a), LOCK_QUEUE_HOLDS);
+    assert_int_equal(look(g, &b), LOCK_QUEUE_WAITS);
     assert_holder(g, 0, "a");
     succeeds(g, transact(g, 1, revocation_of(1)));
-    assert_int_equal(look(g, &b), CONTEST_HOLDS);
+    assert_int_equal(look(g, &b), LOCK_QUEUE_HOLDS);
 }
 
 static void a_key_of_revision_1_wins(void **state)
@@ -158,16 +158,16 @@ static void a_key_of_revision_1_wins(void **state)
 
     succeeds(g, submit(g, 1, rig_put("m/1", "")));
     grant(g, 1);
-    struct contest c = enter(g, "m", 1, "");
+    struct lock_queue_entry c = enter(g, "m", 1, "");
     enter(g, "m/later", 1, "");
     assert_int_equal(c.own.fence, 1);
-    assert_int_equal(look(g, &c), CONTEST_HOLDS);
+    assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
 }
 
 static void a_key_without_its_lease_does_not_win(void **state)
 {
     struct rig *g = begin(state);
-    struct contest c = enter(g, "m", 1, "");
+    struct lock_queue_entry c = enter(g, "m", 1, "");
 
     succeeds(g, transact(g, 1, put_of("m/1", 0)));
     assert_int_equal(look(g, &c), -RD_ENO_LEASE);
@@ -179,7 +179,7 @@ static void a_partly_revoked_lease_does_not_win(void **state)
     struct state_kv kv;
 
     repeat_op(g, (struct state_op){.type = STATE_OP_PUT, .lease = 1}, STATE_DELETES_MAX);
-    struct contest c = enter(g, "m", 1, "");
+    struct lock_queue_entry c = enter(g, "m", 1, "");
     transact(g, 1, revocation_of(1));
     run_until(g, state_keys(state_at(g, 1)) == 1);
     assert_true(state_get(state_at(g, 1), "m/1", 3, &kv));
@@ -201,9 +201,9 @@ static uint32_t events_of(struct watch *w)
 static void only_an_observer_watches_puts(void **state)
 {
     struct rig *g = begin(state);
-    const struct contest observer = contest_of("m", 0), contestant = enter(g, "m", 1, "");
-    struct watch *all = contest_watch(&observer, state_at(g, 1), 1);
-    struct watch *deletes = contest_watch(&contestant, state_at(g, 1), 2);
+    const struct lock_queue_entry observer = contest_of("m", 0), contestant = enter(g, "m", 1, "");
+    struct watch *all = lock_queue_watch(&observer, state_at(g, 1), 1);
+    struct watch *deletes = lock_queue_watch(&contestant, state_at(g, 1), 2);
 
     enter(g, "m", 2, "");
     enter(g, "mm", 2, "");
@@ -217,23 +217,23 @@ static void a_put_can_end_the_wait_for_a_lock(void **state)
     struct rig *g = begin(state);
 
     enter(g, "m", 1, "");
-    struct contest c = enter(g, "m", 2, "");
-    c.only_contestants = true;
-    struct watch *w = contest_watch(&c, state_at(g, 1), 1);
-    assert_int_equal(look(g, &c), CONTEST_WAITS);
+    struct lock_queue_entry c = enter(g, "m", 2, "");
+    c.only_candidates = true;
+    struct watch *w = lock_queue_watch(&c, state_at(g, 1), 1);
+    assert_int_equal(look(g, &c), LOCK_QUEUE_WAITS);
     succeeds(g, transact(g, 1, put_of("m/1", 0)));
     assert_int_equal(events_of(w), 1);
-    assert_int_equal(look(g, &c), CONTEST_HOLDS);
+    assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
 }
 
 static void only_contestants_of_its_name_wake_a_lock(void **state)
 {
     struct rig *g = begin(state);
-    struct contest observer = contest_of("m", 0), c = enter(g, "m", 1, "");
+    struct lock_queue_entry observer = contest_of("m", 0), c = enter(g, "m", 1, "");
 
-    observer.only_contestants = c.only_contestants = true;
-    struct watch *all = contest_watch(&observer, state_at(g, 1), 1);
-    struct watch *leaving = contest_watch(&c, state_at(g, 1), 2);
+    observer.only_candidates = c.only_candidates = true;
+    struct watch *all = lock_queue_watch(&observer, state_at(g, 1), 1);
+    struct watch *leaving = lock_queue_watch(&c, state_at(g, 1), 2);
     succeeds(g, transact(g, 1, put_of("m/data", 3)));
     succeeds(g, transact(g, 1, put_of("m/2", 3)));
     enter(g, "m/inner", 3, "");
@@ -252,13 +252,13 @@ static void an_election_waits_for_every_older_key(void **state)
     struct state_kv kv;
 
     succeeds(g, transact(g, 1, put_of("m/data", 3)));
-    struct contest first = enter(g, "m", 1, ""), lock = contest_of("l", 0);
-    assert_int_equal(look(g, &first), CONTEST_WAITS);
+    struct lock_queue_entry first = enter(g, "m", 1, ""), lock = contest_of("l", 0);
+    assert_int_equal(look(g, &first), LOCK_QUEUE_WAITS);
     assert_true(state_examined(state_at(g, 1)) <= 1);
     succeeds(g, transact(g, 1, revocation_of(3)));
-    assert_int_equal(look(g, &first), CONTEST_HOLDS);
-    lock.only_contestants = true;
-    assert_int_equal(contest_holder(&lock, state_at(g, 1), 0, &kv), -RD_ENOT_FOUND);
+    assert_int_equal(look(g, &first), LOCK_QUEUE_HOLDS);
+    lock.only_candidates = true;
+    assert_int_equal(lock_queue_holder(&lock, state_at(g, 1), 0, &kv), -RD_ENOT_FOUND);
 }
 
 int main(void)

@@ -41,11 +41,11 @@ static void hold_and_fail(char name, uint32_t status)
     const struct state_op revoke = {.type = STATE_OP_REVOKE, .lease = 1};
     struct instance_facts facts = {.has_ended = true,
                                    .cause = {.code = CAUSE_EXIT, .value = status}};
-    struct contest c;
+    struct lock_queue_entry c;
 
-    contest_init(&c, &name, 1, revoke.lease);
+    lock_queue_init(&c, &name, 1, revoke.lease);
     c.member = 1;
-    apply(contest_enter(&c, "v", 1, 10));
+    apply(lock_queue_enter(&c, "v", 1, 10));
     memset(facts.cause.output, 'x', sizeof facts.cause.output - 1);
     apply(lock_end_txn_with_facts(&revoke, LOCK_END_DIED, &facts));
 }

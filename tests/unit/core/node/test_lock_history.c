@@ -78,12 +78,12 @@ static int apply(struct blob *txn, bool by_leader)
 /* Its member is the last digit of the lease. */
 static void enter(const char *name, uint64_t lease)
 {
-    struct contest c;
+    struct lock_queue_entry c;
 
-    contest_init(&c, name, strlen(name), lease);
+    lock_queue_init(&c, name, strlen(name), lease);
     c.member = (raft_id)(lease % 10);
     c.yields = yields;
-    assert_int_equal(apply(contest_enter(&c, "v", 1, state_lease(s, lease) ? 0 : TTL_S), false), 0);
+    assert_int_equal(apply(lock_queue_enter(&c, "v", 1, state_lease(s, lease) ? 0 : TTL_S), false), 0);
 }
 
 static void leave(uint64_t lease, enum lock_end end)

@@ -61,10 +61,10 @@ static struct blob *record(uint32_t number)
 static struct blob *entry_with(uint32_t lease, size_t value_size)
 {
     static const char value[4097];
-    struct contest c;
+    struct lock_queue_entry c;
 
-    contest_init(&c, "m", 1, lease);
-    return contest_enter(&c, value, value_size, 1000);
+    lock_queue_init(&c, "m", 1, lease);
+    return lock_queue_enter(&c, value, value_size, 1000);
 }
 
 static struct blob *contestant(uint32_t number)

@@ -375,11 +375,11 @@ static void note(uint64_t lease, uint32_t flags)
 
 static void enter(uint64_t lease, raft_id member)
 {
-    struct contest contest;
+    struct lock_queue_entry contest;
 
-    contest_init(&contest, "a", 1, lease);
+    lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
-    apply(contest_enter(&contest, NULL, 0, TTL_S));
+    apply(lock_queue_enter(&contest, NULL, 0, TTL_S));
 }
 
 static void release(uint64_t lease, enum lock_end reason)
@@ -554,12 +554,12 @@ static void a_new_holder_of_a_silent_member_does_not_end_an_outage(void **state)
 /* With this TTL, its next renewal is not overdue for a long time. */
 static void the_return_of_its_host_does_not_end_the_outage_of_a_holder(void **state)
 {
-    struct contest contest;
+    struct lock_queue_entry contest;
 
     open_cluster(state);
-    contest_init(&contest, "a", 1, 1);
+    lock_queue_init(&contest, "a", 1, 1);
     contest.member = 1;
-    apply(contest_enter(&contest, NULL, 0, 10 * TTL_S));
+    apply(lock_queue_enter(&contest, NULL, 0, 10 * TTL_S));
     note(1, 0);
     run(15000);
     rig_kill(w.rig, 1);
@@ -642,7 +642,7 @@ static void run_lock_briefly(void)
     static uint64_t lease = 10;
     struct buf memory = BUF_INIT;
     struct state_txn more;
-    struct contest contest;
+    struct lock_queue_entry contest;
 
     if (w.renewed) {
         release(w.renewed, LOCK_END_STOPPED);
@@ -655,11 +655,11 @@ static void run_lock_briefly(void)
         &(struct note){
             .lease = ++lease, .flags = NOTE_SERVICE, .member = 1, .name = cursor_over("a", 1)},
         &memory, &more);
-    contest_init(&contest, "a", 1, lease);
+    lock_queue_init(&contest, "a", 1, lease);
     contest.member = 1;
     contest.yields = true;
     contest.more = &more;
-    apply(contest_enter(&contest, NULL, 0, TTL_S));
+    apply(lock_queue_enter(&contest, NULL, 0, TTL_S));
     buf_done(&memory);
     run(1000);
     release(lease, LOCK_END_RELEASED);
