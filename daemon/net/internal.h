@@ -65,7 +65,7 @@ enum link_state {
     LINK_UP,
 };
 
-struct errand { /* what a trial connection tests */
+struct trial_spec { /* what a trial connection tests */
     enum peer_trial kind;
     raft_id id;
     struct tls_context *tls; /* a reference of its own; NULL: no TLS */
@@ -85,7 +85,7 @@ struct link {
     raft_id found;  /* the node that a probe has found */
     raft_id known;  /* a probe has met this member. It is the result if no other node is found */
     mono_ms opened; /* when a probe or a trial began */
-    struct errand errand;
+    struct trial_spec trial;
     bool is_answered;                /* a trial: the member has dialled back */
     struct link *asking, *answering; /* the last trials with this member, or NULL */
     char address[RAFT_ADDRESS_SIZE];
@@ -148,7 +148,7 @@ void link_renew(struct link *l);
 struct link *link_beside(struct net *n, const char *address);
 /* Starts a trial connection to the peer of `l` (trial.c). It replaces `*trial`, which is `asking`
  * or `answering` of `l`. */
-void link_try(const struct link *l, struct link **trial, const struct errand *errand);
+void link_try(const struct link *l, struct link **trial, const struct trial_spec *spec);
 void link_end_trial(struct link **trial);
 /* Handles a trial connection from the peer of `l`: dials back if the peer asks, or records that our
  * own trial was answered. */

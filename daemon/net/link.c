@@ -84,7 +84,7 @@ __attribute__((format(printf, 2, 3))) static void link_set_why(struct link *l, c
 /* Returns the id of the node that a link or a trial dials, or 0 for a probe. */
 static raft_id link_peer(const struct link *l)
 {
-    return l->errand.kind ? l->errand.id : l->id;
+    return l->trial.kind ? l->trial.id : l->id;
 }
 
 /* Logs a link's failure, at most once a minute for each peer and reason. A trial is limited by its
@@ -97,7 +97,7 @@ static void link_log(struct link *l, const char *message, int code)
     if (id &&
         log_limit_allows(&l->net->log_limit, log_limit_key_why(l->id, l->address, code, l->why),
                          mono_now_ms(), &suppressed)) {
-        log_notice("net", l->errand.kind ? "a link works, but could not be made again" : message,
+        log_notice("net", l->trial.kind ? "a link works, but could not be made again" : message,
                    LOG_U64("peer", id), LOG_STR("address", l->address), LOG_STR("why", l->why),
                    LOG_U64("suppressed", suppressed));
         l->told_down = true;
@@ -136,7 +136,7 @@ static void link_lost(struct link *l, int code)
     l->is_urgent = has_worked;
     if (has_worked) {
         link_arm(l, 0);
-    } else if (!l->errand.kind) {
+    } else if (!l->trial.kind) {
         link_back_off(l);
     }
 }
@@ -311,12 +311,12 @@ static void probe_meet(struct link *l, raft_id id)
     const struct link *other = link_find(l->net, id);
     const bool is_new = id != l->net->id && !(other && other->state == LINK_UP);
 
-    if (!link_has_choice(l) || (l->errand.kind ? id == l->errand.id : is_new)) {
+    if (!link_has_choice(l) || (l->trial.kind ? id == l->trial.id : is_new)) {
         probe_end(l, id);
     } else if (id == l->net->id) {
         link_reached_itself(l);
     } else {
-        l->known = l->errand.kind ? 0 : id;
+        l->known = l->trial.kind ? 0 : id;
         link_set_why(l, "%s answers as node %" PRIu32, l->conn->peer, id);
         link_try_next_address(l, -RD_EINVALID, l->why);
     }
@@ -411,11 +411,11 @@ static void link_put_first_hello(struct link *l)
     const struct peer_msg msg = {.type = PEER_HELLO, .hello = &hello};
 
     n->ops.greeting(n->ops.arg, &hello);
-    if (!l->errand.kind) {
+    if (!l->trial.kind) {
         net_take_hello(n, &hello);
         l->told = n->hellos[NODE_MEMBER].hash;
     }
-    hello.trial = l->errand.kind;
+    hello.trial = l->trial.kind;
     hello.dialled = link_peer(l) ? link_peer(l) : hello.id;
     (void)queue_put(&l->conn->out, &msg, n->config.queue_bytes_max);
 }
@@ -521,9 +521,9 @@ static void link_dial_failed(void *arg, int code, const char *why)
 static void link_connect(struct link *l)
 {
     const struct conn_env *env = &l->net->conns;
-    const struct dial_manner manner = {.tls = l->errand.kind ? l->errand.tls : env->tls,
+    const struct dial_manner manner = {.tls = l->trial.kind ? l->trial.tls : env->tls,
                                        .plain_too =
-                                           l->errand.kind ? l->errand.plain_too : env->plain_too,
+                                           l->trial.kind ? l->trial.plain_too : env->plain_too,
                                        .user_timeout_ms = l->net->config.user_timeout_ms,
                                        .answer_ms = NET_HELLO_MS,
                                        .follows_loss = l->is_urgent};
@@ -737,7 +737,7 @@ static void link_bury(struct link *l)
 {
     link_cancel_request(l);
     link_let_go(l);
-    tls_context_unref(l->errand.tls);
+    tls_context_unref(l->trial.tls);
     l->state = LINK_WAITING;
     if (l->id) {
         TAILQ_REMOVE(&l->net->links, l, entry);
@@ -772,12 +772,12 @@ struct link *link_beside(struct net *n, const char *address)
     return l;
 }
 
-void link_try(const struct link *l, struct link **trial, const struct errand *errand)
+void link_try(const struct link *l, struct link **trial, const struct trial_spec *spec)
 {
     link_end_trial(trial);
     *trial = link_beside(l->net, l->address);
-    (*trial)->errand = *errand;
-    (*trial)->errand.tls = errand->tls ? tls_context_ref(errand->tls) : NULL;
+    (*trial)->trial = *spec;
+    (*trial)->trial.tls = spec->tls ? tls_context_ref(spec->tls) : NULL;
     (*trial)->dial.winner = l->dial.winner;
     link_dial(*trial);
 }
@@ -788,7 +788,7 @@ void link_hear_trial(struct link *l, enum peer_trial kind)
 
     if (kind == PEER_TRIAL_ASK) {
         link_try(l, &l->answering,
-                 &(struct errand){PEER_TRIAL_ANSWER, l->id, env->tls, env->plain_too});
+                 &(struct trial_spec){PEER_TRIAL_ANSWER, l->id, env->tls, env->plain_too});
     } else if (l->asking) {
         l->asking->is_answered = true;
     }

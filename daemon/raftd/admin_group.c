@@ -34,7 +34,7 @@ struct look { /* the input and result of the background job */
 };
 
 struct admin_group {
-    struct errand *errand;
+    struct background_job *job;
     struct look look;
     mono_ms look_at;       /* when the next lookup begins */
     mono_ms awaited_until; /* a reload waits for the lookup until then; 0 if none waits */
@@ -118,7 +118,7 @@ static void take_look(struct server *s)
 static void begin_look(struct admin_group *g)
 {
     g->look_at = UINT64_MAX;
-    errand_begin(g->errand);
+    background_job_begin(g->job);
 }
 
 /* Lists the Unix sockets whose group has to be changed. Sockets from systemd are left out, because
@@ -143,9 +143,9 @@ void raftd_group_open(struct server *s)
     struct admin_group *g = s->group = mem_zalloc(sizeof *g);
     memcpy(g->look.name, s->config->admin_group, sizeof g->look.name);
     list_sockets(s, &g->look);
-    g->errand = errand_open(s->base, "raftd-group", look_up, &g->look);
+    g->job = background_job_open(s->base, "raftd-group", look_up, &g->look);
     begin_look(g);
-    if (errand_take(g->errand, START_WAIT_MS)) {
+    if (background_job_collect(g->job, START_WAIT_MS)) {
         take_look(s);
     } else {
         report_missing(s,
@@ -166,7 +166,7 @@ void raftd_group_refresh(struct server *s)
 {
     if (s->group) {
         s->group->look_at = s->now;
-        s->group->awaited_until = s->now + ERRAND_HANGS_MS;
+        s->group->awaited_until = s->now + BACKGROUND_JOB_HANGS_MS;
         raftd_group_turn(s);
     }
 }
@@ -183,13 +183,13 @@ void raftd_group_turn(struct server *s)
     if (!g) {
         return;
     }
-    if (errand_take(g->errand, 0)) {
+    if (background_job_collect(g->job, 0)) {
         take_look(s);
     }
     if (s->now >= g->awaited_until) {
         g->awaited_until = 0;
     }
-    if (s->now >= g->look_at && !errand_is_busy(g->errand)) {
+    if (s->now >= g->look_at && !background_job_is_busy(g->job)) {
         begin_look(g);
     }
 }
@@ -202,14 +202,14 @@ mono_ms raftd_group_due(const struct server *s)
         return UINT64_MAX;
     }
     return mono_earlier(g->awaited_until ? g->awaited_until : UINT64_MAX,
-                        errand_is_busy(g->errand) ? UINT64_MAX : g->look_at);
+                        background_job_is_busy(g->job) ? UINT64_MAX : g->look_at);
 }
 
 void raftd_group_close(struct server *s)
 {
     struct admin_group *g = s->group;
 
-    if (g && errand_close(g->errand, ERRAND_HANGS_MS)) {
+    if (g && background_job_close(g->job, BACKGROUND_JOB_HANGS_MS)) {
         for (uint32_t i = 0; i < g->look.sockets_count; i++) {
             mem_free(g->look.sockets[i]);
         }

@@ -41,7 +41,7 @@ struct waiting_client {
 };
 
 struct api_allow {
-    struct errand *errand;
+    struct background_job *job;
     struct lookup lookup;
     struct result cache[CACHE_ROWS];
     struct waiting_client waiting[WAITING_MAX];
@@ -162,7 +162,7 @@ void raftd_allow_screen(void *server, int fd)
     } else if (is_allowed(s, &(struct credentials){.uid = c.uid}, NULL)) {
         api_take_client(s->api, fd, true);
     } else {
-        const mono_ms wait_ms = cached(a, c.uid) ? ERRAND_HANGS_MS : FIRST_LOOKUP_MS;
+        const mono_ms wait_ms = cached(a, c.uid) ? BACKGROUND_JOB_HANGS_MS : FIRST_LOOKUP_MS;
 
         c.until = a->waiting_count < WAITING_MAX ? now + wait_ms : now;
         if (!decide(s, &c, now)) {
@@ -179,7 +179,7 @@ void raftd_allow_turn(struct server *s)
     if (!a) {
         return;
     }
-    if (errand_take(a->errand, 0)) {
+    if (background_job_collect(a->job, 0)) {
         take_lookup(s);
     }
     for (uint32_t i = 0; i < a->waiting_count; i++) {
@@ -188,9 +188,9 @@ void raftd_allow_turn(struct server *s)
         }
     }
     a->waiting_count = kept;
-    if (kept && !errand_is_busy(a->errand)) {
+    if (kept && !background_job_is_busy(a->job)) {
         a->lookup.owner.uid = a->waiting[0].uid;
-        errand_begin(a->errand);
+        background_job_begin(a->job);
     }
 }
 
@@ -209,7 +209,7 @@ mono_ms raftd_allow_due(const struct server *s)
 void raftd_allow_open(struct server *s)
 {
     s->allow = mem_zalloc(sizeof *s->allow);
-    s->allow->errand = errand_open(s->base, "raftd-allow", look_up, &s->allow->lookup);
+    s->allow->job = background_job_open(s->base, "raftd-allow", look_up, &s->allow->lookup);
 }
 
 void raftd_allow_close(struct server *s)
@@ -219,7 +219,7 @@ void raftd_allow_close(struct server *s)
     for (uint32_t i = 0; a && i < a->waiting_count; i++) {
         (void)close(a->waiting[i].fd);
     }
-    if (a && errand_close(a->errand, ERRAND_HANGS_MS)) {
+    if (a && background_job_close(a->job, BACKGROUND_JOB_HANGS_MS)) {
         credentials_done(&a->lookup.owner);
         mem_free(a);
     }

@@ -12,7 +12,7 @@
 #include "raftd/server/errand.h"
 
 /* A stop waits this long for a reload, which looks up the group and then reads the files. */
-enum { STOP_WAIT_MS = 2 * ERRAND_HANGS_MS };
+enum { STOP_WAIT_MS = 2 * BACKGROUND_JOB_HANGS_MS };
 
 struct waiter { /* an open `reload` or `check-config` request */
     uint64_t token;
@@ -22,7 +22,7 @@ struct waiter { /* an open `reload` or `check-config` request */
 };
 
 struct file_reader {
-    struct errand *errand;
+    struct background_job *job;
     struct raftd_read read;
     struct cert_look *look; /* if not NULL, the job checks certificates instead of reading */
     mono_ms hangs_at;       /* when the read counts as hung; 0 if none runs, or it already does */
@@ -47,7 +47,7 @@ static void read_files(struct raftd_read *read)
     }
 }
 
-static void run_errand(void *reader)
+static void run_job(void *reader)
 {
     struct file_reader *r = reader;
 
@@ -199,8 +199,8 @@ static void begin_read(struct server *s, struct file_reader *r)
         r->waiters[i].is_served = true;
     }
     r->views = s->views.count;
-    r->hangs_at = s->now + ERRAND_HANGS_MS;
-    errand_begin(r->errand);
+    r->hangs_at = s->now + BACKGROUND_JOB_HANGS_MS;
+    background_job_begin(r->job);
 }
 
 /* Schedules a reload for the next read. The group of [admin] is looked up first, so that the answer
@@ -221,7 +221,7 @@ static void queue_reload(struct server *s, struct file_reader *r)
 static bool is_read_due(const struct server *s, const struct file_reader *r)
 {
     return (s->views.count || r->reload_is_next || r->check_is_next) &&
-           !errand_is_busy(r->errand) && !raftd_group_is_awaited(s);
+           !background_job_is_busy(r->job) && !raftd_group_is_awaited(s);
 }
 
 /* ---- Checking the certificate files ---- */
@@ -229,8 +229,8 @@ static bool is_read_due(const struct server *s, const struct file_reader *r)
 static void begin_look(struct server *s, struct file_reader *r)
 {
     r->look = raftd_cert_look_begin(s);
-    r->hangs_at = s->now + ERRAND_HANGS_MS;
-    errand_begin(r->errand);
+    r->hangs_at = s->now + BACKGROUND_JOB_HANGS_MS;
+    background_job_begin(r->job);
 }
 
 static void take_look(struct server *s, struct file_reader *r)
@@ -246,7 +246,7 @@ static void take_look(struct server *s, struct file_reader *r)
  * leave no time for the check. */
 static mono_ms look_due(const struct server *s, const struct file_reader *r)
 {
-    return errand_is_busy(r->errand) || r->reload_is_next ? UINT64_MAX : raftd_cert_look_due(s);
+    return background_job_is_busy(r->job) || r->reload_is_next ? UINT64_MAX : raftd_cert_look_due(s);
 }
 
 /* ---- Opening, the turn, and closing ---- */
@@ -255,7 +255,7 @@ void raftd_file_open(struct server *s)
 {
     struct file_reader *r = s->file.reader = mem_zalloc(sizeof *r);
 
-    r->errand = errand_open(s->base, "raftd-conf", run_errand, r);
+    r->job = background_job_open(s->base, "raftd-conf", run_job, r);
 }
 
 void raftd_file_turn(struct server *s)
@@ -265,7 +265,7 @@ void raftd_file_turn(struct server *s)
     if (s->reload_wanted) {
         queue_reload(s, r);
     }
-    if (errand_take(r->errand, 0)) {
+    if (background_job_collect(r->job, 0)) {
         (r->look ? take_look : take_read)(s, r);
     }
     sweep_waiters(s, r);
@@ -274,7 +274,7 @@ void raftd_file_turn(struct server *s)
         begin_look(s, r);
     } else if (is_read_due(s, r)) {
         begin_read(s, r);
-    } else if (errand_is_busy(r->errand) && s->now >= r->hangs_at) {
+    } else if (background_job_is_busy(r->job) && s->now >= r->hangs_at) {
         s->file.state = SERVER_FILE_UNKNOWN;
         s->file.needs_restart.size = r->hangs_at = r->views = 0;
         commands_views_ask(s, s->views.count);
@@ -294,7 +294,7 @@ mono_ms raftd_file_due(const struct server *s)
     for (uint32_t i = 0; i < r->waiters_count; i++) {
         due = mono_earlier(due, r->waiters[i].until);
     }
-    if (s->views.count && errand_is_busy(r->errand)) {
+    if (s->views.count && background_job_is_busy(r->job)) {
         due = mono_earlier(due, r->hangs_at);
     }
     return is_read_due(s, r) ? s->now : due;
@@ -305,7 +305,7 @@ void raftd_file_close(struct server *s)
     struct file_reader *r = s->file.reader;
 
     buf_done(&s->file.needs_restart);
-    if (r && errand_close(r->errand, ERRAND_HANGS_MS)) {
+    if (r && background_job_close(r->job, BACKGROUND_JOB_HANGS_MS)) {
         read_done(&r->read);
         raftd_cert_look_free(r->look);
         mem_free(r->waiters);

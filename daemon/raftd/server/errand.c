@@ -10,17 +10,17 @@
 #include "base/mono.h"
 #include "store/worker.h"
 
-struct errand {
-    errand_fn *run;
+struct background_job {
+    background_job_fn *run;
     void *job;
     struct store_worker worker;
     struct event *ended;
     bool has_thread, is_busy;
 };
 
-static int run_job(void *errand, const void *unused)
+static int run_job(void *arg, const void *unused)
 {
-    const struct errand *e = errand;
+    const struct background_job *e = arg;
 
     (void)unused;
     e->run(e->job);
@@ -35,7 +35,7 @@ static void ended_cb(evutil_socket_t fd, short what, void *arg)
     (void)arg;
 }
 
-static bool start_thread(struct errand *e, const char *name)
+static bool start_thread(struct background_job *e, const char *name)
 {
     if (store_worker_init(&e->worker, name, "", run_job, NULL, e)) {
         return false;
@@ -47,9 +47,9 @@ static bool start_thread(struct errand *e, const char *name)
     return true;
 }
 
-struct errand *errand_open(struct event_base *base, const char *thread, errand_fn *run, void *job)
+struct background_job *background_job_open(struct event_base *base, const char *thread, background_job_fn *run, void *job)
 {
-    struct errand *e = mem_zalloc(sizeof *e);
+    struct background_job *e = mem_zalloc(sizeof *e);
 
     e->run = run;
     e->job = job;
@@ -59,7 +59,7 @@ struct errand *errand_open(struct event_base *base, const char *thread, errand_f
     return e;
 }
 
-void errand_begin(struct errand *e)
+void background_job_begin(struct background_job *e)
 {
     rd_assert(!e->is_busy);
     e->is_busy = true;
@@ -72,13 +72,13 @@ void errand_begin(struct errand *e)
     }
 }
 
-bool errand_is_busy(const struct errand *e)
+bool background_job_is_busy(const struct background_job *e)
 {
     return e->is_busy;
 }
 
 /* Waits up to `wait_ms` for the job to end, also if a signal interrupts poll(). */
-static void await_end(const struct errand *e, uint32_t wait_ms)
+static void await_end(const struct background_job *e, uint32_t wait_ms)
 {
     const mono_ms until = mono_now_ms() + wait_ms;
     struct pollfd end = {.fd = e->worker.event_fd, .events = POLLIN};
@@ -86,7 +86,7 @@ static void await_end(const struct errand *e, uint32_t wait_ms)
     (void)TEMP_FAILURE_RETRY(poll(&end, 1, (int)mono_left(mono_now_ms(), until)));
 }
 
-static bool has_ended(struct errand *e, uint32_t wait_ms)
+static bool has_ended(struct background_job *e, uint32_t wait_ms)
 {
     uint64_t took_us;
     int code;
@@ -97,7 +97,7 @@ static bool has_ended(struct errand *e, uint32_t wait_ms)
     return store_worker_take(&e->worker, &code, &took_us);
 }
 
-bool errand_take(struct errand *e, uint32_t wait_ms)
+bool background_job_collect(struct background_job *e, uint32_t wait_ms)
 {
     if (!e->is_busy || (e->has_thread && !has_ended(e, wait_ms))) {
         return false;
@@ -115,10 +115,10 @@ bool errand_take(struct errand *e, uint32_t wait_ms)
 /* Frees the job, or returns false if its thread hangs. Such a thread may wake up at any time, so
  * the exit handlers of libraries must not free what it uses. They are skipped by registering
  * exit_at_once(), because the handler that is registered last runs first. */
-bool errand_close(struct errand *e, uint32_t wait_ms)
+bool background_job_close(struct background_job *e, uint32_t wait_ms)
 {
     event_free(e->ended);
-    if (e->is_busy && !errand_take(e, wait_ms)) {
+    if (e->is_busy && !background_job_collect(e, wait_ms)) {
         (void)on_exit(exit_at_once, NULL);
         return false;
     }

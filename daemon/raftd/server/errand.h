@@ -2,10 +2,10 @@
  * or a directory server. Each job has its own thread, so a job that hangs delays no other. The end
  * of a job causes a turn.
  *
- * If no thread can be created, the loop thread does the work in errand_begin().
+ * If no thread can be created, the loop thread does the work in background_job_begin().
  *
  * Threads: all functions on the loop thread.
- * Ownership: the job's data belongs to its thread from errand_begin() until errand_take(). */
+ * Ownership: the job's data belongs to its thread from background_job_begin() until background_job_collect(). */
 #ifndef RAFTD_RAFTD_SERVER_ERRAND_H
 #define RAFTD_RAFTD_SERVER_ERRAND_H
 
@@ -13,21 +13,21 @@
 #include <stdint.h>
 
 /* the longest that a request waits for a result that it can do without */
-enum { ERRAND_HANGS_MS = 500 };
+enum { BACKGROUND_JOB_HANGS_MS = 500 };
 
-struct errand;
-typedef void errand_fn(void *job);
+struct background_job;
+typedef void background_job_fn(void *job);
 
-struct errand *errand_open(struct event_base *base, const char *thread, errand_fn *run, void *job);
+struct background_job *background_job_open(struct event_base *base, const char *thread, background_job_fn *run, void *job);
 /* Runs the job once on its thread. The job must not be busy. */
-void errand_begin(struct errand *e);
-/* Returns true if the job has begun, and errand_take() has not reported its end yet. */
-bool errand_is_busy(const struct errand *e);
+void background_job_begin(struct background_job *e);
+/* Returns true if the job has begun, and background_job_collect() has not reported its end yet. */
+bool background_job_is_busy(const struct background_job *e);
 /* Returns true, once per run, if the job has ended, and waits at most `wait_ms` for that. Call it
  * in each turn. */
-bool errand_take(struct errand *e, uint32_t wait_ms);
+bool background_job_collect(struct background_job *e, uint32_t wait_ms);
 /* Stops the thread and frees `e`. Returns false if the job is still running after `wait_ms`; the
  * thread then keeps the job's data until the process ends. */
-bool errand_close(struct errand *e, uint32_t wait_ms);
+bool background_job_close(struct background_job *e, uint32_t wait_ms);
 
 #endif

@@ -67,14 +67,14 @@ static void run_step(void *arg)
 
 static bool is_busy(const struct files_check *c)
 {
-    return c->errand && errand_is_busy(c->errand);
+    return c->runner && background_job_is_busy(c->runner);
 }
 
 static void run_if_due(const struct server *s, struct files_check *c)
 {
-    if (c->errand && !is_busy(c) && s->now >= c->at) {
+    if (c->runner && !is_busy(c) && s->now >= c->at) {
         c->at = s->now;
-        errand_begin(c->errand);
+        background_job_begin(c->runner);
     }
 }
 
@@ -176,7 +176,7 @@ static void begin_scrub(struct server *s)
     f->suspect_at = f->is_suspect ? s->now + SUSPECT_EVERY_MS : f->suspect_at;
     f->is_suspect = false;
     store_scrub_begin(s->store, &server_auditor);
-    f->scrub.errand = errand_open(s->base, "raftd-scrub", run_step, &f->scrub.job);
+    f->scrub.runner = background_job_open(s->base, "raftd-scrub", run_step, &f->scrub.job);
 }
 
 static void end_scrub(struct server *s)
@@ -185,8 +185,8 @@ static void end_scrub(struct server *s)
     const struct store_finding *found = &f->scrub.job.found;
     const bool has_failed = found->verdict == STORE_UNCHECKED;
 
-    (void)errand_close(f->scrub.errand, 0);
-    f->scrub.errand = NULL;
+    (void)background_job_close(f->scrub.runner, 0);
+    f->scrub.runner = NULL;
     f->scrub.found = *found;
     f->scrub_at = has_failed ? s->now + min_u64(SCRUB_AGAIN_MS, f->scrub_every_ms)
                              : f->scrub_began + f->scrub_every_ms;
@@ -220,15 +220,15 @@ void server_files_turn(struct server *s)
 {
     struct server_files *f = &s->files;
 
-    if (errand_take(f->look.errand, 0)) {
+    if (background_job_collect(f->look.runner, 0)) {
         take_look(s);
     }
-    if (f->scrub.errand && errand_take(f->scrub.errand, 0)) {
+    if (f->scrub.runner && background_job_collect(f->scrub.runner, 0)) {
         take_step(s);
     }
     run_if_due(s, &f->look);
     if (may_scrub(s)) {
-        if (!f->scrub.errand && s->now >= scrub_due(f)) {
+        if (!f->scrub.runner && s->now >= scrub_due(f)) {
             begin_scrub(s);
         }
         run_if_due(s, &f->scrub);
@@ -246,7 +246,7 @@ mono_ms server_files_due(const struct server *s)
     if (!may_scrub(s) || is_busy(&f->scrub)) {
         return look;
     }
-    return mono_earlier(look, f->scrub.errand ? f->scrub.at : scrub_due(f));
+    return mono_earlier(look, f->scrub.runner ? f->scrub.at : scrub_due(f));
 }
 
 void server_files_open(struct server *s)
@@ -256,7 +256,7 @@ void server_files_open(struct server *s)
     struct server_files *f = &s->files;
 
     f->look.job.store = f->scrub.job.store = s->store;
-    f->look.errand = errand_open(s->base, "raftd-files", run_look, &f->look.job);
+    f->look.runner = background_job_open(s->base, "raftd-files", run_look, &f->look.job);
     f->scrub_every_ms = test_ms ? test_ms : SCRUB_EVERY_MS;
     f->scrub_at = s->now + (test_ms ? test_ms : SCRUB_FIRST_MS);
 }
@@ -273,10 +273,10 @@ void server_files_open(struct server *s)
 
 void server_files_close(struct server *s)
 {
-    struct errand *errands[] = {s->files.look.errand, s->files.scrub.errand};
+    struct background_job *jobs[] = {s->files.look.runner, s->files.scrub.runner};
 
-    for (size_t i = 0; i < sizeof errands / sizeof errands[0]; i++) {
-        if (errands[i] && !errand_close(errands[i], SERVER_READ_WAIT_MS)) {
+    for (size_t i = 0; i < sizeof jobs / sizeof jobs[0]; i++) {
+        if (jobs[i] && !background_job_close(jobs[i], SERVER_READ_WAIT_MS)) {
             server_end_without_read(s);
         }
     }

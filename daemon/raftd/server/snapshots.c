@@ -12,7 +12,7 @@
 
 struct snapshot {
     struct image *image; /* not NULL: the rows come from memory, and nothing else is used */
-    struct errand *errand;
+    struct background_job *job;
     struct snapshot *next_closed;
     /* The job's data. The job reads one row ahead, because it has to know which piece is the
      * last. */
@@ -64,9 +64,9 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
     s->rows_readers++;
     snapshot->store = s->store;
     snapshot->audit = server_auditor.open();
-    snapshot->errand = errand_open(s->base, "raftd-rows", read_rows, snapshot);
-    errand_begin(snapshot->errand);
-    if (!errand_take(snapshot->errand, server_patience_ms(s->config))) {
+    snapshot->job = background_job_open(s->base, "raftd-rows", read_rows, snapshot);
+    background_job_begin(snapshot->job);
+    if (!background_job_collect(snapshot->job, server_patience_ms(s->config))) {
         server_snapshot_close(s, snapshot);
         return NULL;
     }
@@ -78,7 +78,7 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
     const struct store_mark *found = &snapshot->mark;
     *mark = (struct node_mark){found->at, found->revision, found->digest, false};
     snapshot->mark.at = (struct raft_point){0}; /* the caller has its reference */
-    errand_begin(snapshot->errand);
+    background_job_begin(snapshot->job);
     return snapshot;
 }
 
@@ -100,7 +100,7 @@ bool server_snapshot_is_ready(void *snapshot)
 {
     const struct snapshot *s = snapshot;
 
-    return s->image || !errand_is_busy(s->errand) || errand_take(s->errand, 0);
+    return s->image || !background_job_is_busy(s->job) || background_job_collect(s->job, 0);
 }
 
 static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
@@ -135,7 +135,7 @@ int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf
     buf_put(out, s->piece.data, s->piece.size);
     s->piece.size = 0;
     if (more > 0) {
-        errand_begin(s->errand);
+        background_job_begin(s->job);
     } else if (more < 0 && more != -RD_ENOT_READY) {
         server_files_suspect(arg, s->is_wrong);
     }
@@ -145,7 +145,7 @@ int server_snapshot_read(void *arg, void *snapshot, size_t bytes_max, struct buf
 /* Frees a snapshot whose background job has ended. */
 static void snapshot_free(struct server *s, struct snapshot *snapshot)
 {
-    (void)errand_close(snapshot->errand, 0);
+    (void)background_job_close(snapshot->job, 0);
     if (snapshot->rows) {
         store_snapshot_close(snapshot->rows);
     }
@@ -166,7 +166,7 @@ void server_snapshot_close(void *arg, void *snapshot)
         mem_free(closed);
         return;
     }
-    if (!errand_is_busy(closed->errand)) {
+    if (!background_job_is_busy(closed->job)) {
         snapshot_free(s, closed);
         return;
     }
@@ -179,7 +179,7 @@ static void free_closed(struct server *s, uint32_t wait_ms)
     for (struct snapshot **at = &s->closed_snapshots; *at;) {
         struct snapshot *closed = *at;
 
-        if (errand_take(closed->errand, wait_ms)) {
+        if (background_job_collect(closed->job, wait_ms)) {
             *at = closed->next_closed;
             snapshot_free(s, closed);
         } else {

@@ -35,17 +35,17 @@ static void test_a_signal_does_not_end_the_wait(void **state)
 {
     const struct itimerval often = {{0, 5000}, {0, 5000}}, never = {{0, 0}, {0, 0}};
     struct event_base *base = event_base_new();
-    struct errand *e = errand_open(base, "test", await_signals, NULL);
+    struct background_job *e = background_job_open(base, "test", await_signals, NULL);
 
     (void)state;
     assert_int_equal(sem_init(&signals, 0, 0), 0);
     assert_true(signal(SIGALRM, count_signal) != SIG_ERR);
-    errand_begin(e);
+    background_job_begin(e);
     assert_int_equal(setitimer(ITIMER_REAL, &often, NULL), 0);
-    const bool has_ended = errand_take(e, PATIENCE_MS);
+    const bool has_ended = background_job_collect(e, PATIENCE_MS);
     assert_int_equal(setitimer(ITIMER_REAL, &never, NULL), 0);
     assert_true(has_ended);
-    assert_true(errand_close(e, 0));
+    assert_true(background_job_close(e, 0));
     event_base_free(base);
 }
 
