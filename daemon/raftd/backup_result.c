@@ -108,7 +108,7 @@ bool raftd_backup_result_restore(struct server *s, const struct buf *in)
     b.due_s = cursor_u64(&c);
     cursor_copy(&c, b.failure, sizeof b.failure);
     b.failure[sizeof b.failure - 1] = 0;
-    if (in->size != SERVER_BACKUP_MEMO_BYTES ||
+    if (in->size != SERVER_BACKUP_FILE_BYTES ||
         cursor_u32(&c) != crc32c(ENCODING, in->data, in->size - sizeof(uint32_t))) {
         return false;
     }

@@ -56,11 +56,11 @@ void raftd_own_name_open(struct server *s);
 void raftd_own_name_keep(const struct server *s, struct config *fresh);
 
 /* memos.c: the cache files. Use these functions only while the store is open. */
-void raftd_memos_open(struct server *s);
-void raftd_memos_turn(struct server *s);
+void raftd_cache_files_open(struct server *s);
+void raftd_cache_files_turn(struct server *s);
 /* Returns when the cache files next need a turn, or UINT64_MAX if no write is pending. */
-mono_ms raftd_memos_due(const struct server *s);
-void raftd_memos_close(struct server *s);
+mono_ms raftd_cache_files_due(const struct server *s);
+void raftd_cache_files_close(struct server *s);
 
 /* admin_group.c */
 /* Looks up the group of [admin] for the first time. Call it after the sockets are open. */

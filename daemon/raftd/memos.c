@@ -13,7 +13,7 @@ static bool restore_leaders(struct server *s, const struct buf *in)
 {
     bool is_whole = leader_history_decode(&s->leaders, &s->info.cluster, in->data, in->size);
 
-    s->memos[MEMO_LEADERS].saved = s->leaders.edits; /* decoding counts as edits */
+    s->cache_files[CACHE_FILE_LEADERS].saved = s->leaders.edits; /* decoding counts as edits */
     return is_whole;
 }
 
@@ -44,7 +44,7 @@ static bool restore_problems(struct server *s, const struct buf *in)
     past_problems_decode(&s->past, &rest);
     survey_resume(&s->problems.survey, &s->past);
     orders_merge(&s->orders, &rest, 0, NULL, NULL);
-    s->memos[MEMO_PROBLEMS].saved = s->orders.edits; /* merging counts as edits */
+    s->cache_files[CACHE_FILE_PROBLEMS].saved = s->orders.edits; /* merging counts as edits */
     const bool is_intact = !rest.bad;
     past_problems_decode(&s->failures, &rest); /* a file written by 0.9.0 has no failures */
     return is_intact;
@@ -104,69 +104,69 @@ static const struct {
     bool needs_cluster;
     /* The file shares the disk with the journal, so a large one is written less often. */
     uint32_t pause_ms, bytes_per_ms;
-} kinds[MEMOS] = {
-    [MEMO_LEADERS] = {"leaders", LEADER_HISTORY_FILE_MAX, restore_leaders, encode_leaders,
+} kinds[CACHE_FILE_KINDS] = {
+    [CACHE_FILE_LEADERS] = {"leaders", LEADER_HISTORY_FILE_MAX, restore_leaders, encode_leaders,
                       "the history of leadership begins again", .needs_cluster = true},
-    [MEMO_LOCKS] = {"locks", LOCK_HISTORY_FILE_MAX, restore_locks, encode_locks,
+    [CACHE_FILE_LOCKS] = {"locks", LOCK_HISTORY_FILE_MAX, restore_locks, encode_locks,
                     "the history of locks begins again", .needs_cluster = true, .pause_ms = 1000,
                     .bytes_per_ms = 16},
-    [MEMO_NAMES] = {"names", NODE_NAMES_BYTES_MAX, restore_names, encode_names,
+    [CACHE_FILE_NAMES] = {"names", NODE_NAMES_BYTES_MAX, restore_names, encode_names,
                     "the names of the members are learned again from the other members",
                     .needs_cluster = false},
-    [MEMO_DRAINED] = {"drained", 1, restore_drained, encode_drained, "this member is not drained",
+    [CACHE_FILE_DRAINED] = {"drained", 1, restore_drained, encode_drained, "this member is not drained",
                       .needs_cluster = false},
-    [MEMO_COPIES] = {"copies", NODE_COPIES_BYTES_MAX, restore_copies, encode_copies,
+    [CACHE_FILE_COPIES] = {"copies", NODE_COPIES_BYTES_MAX, restore_copies, encode_copies,
                      "known copies of data directories are forgotten", .needs_cluster = true},
-    [MEMO_ADDRESSES] = {"addresses", ADDRESS_BOOK_BYTES_MAX, restore_addresses, encode_addresses,
+    [CACHE_FILE_ADDRESSES] = {"addresses", ADDRESS_BOOK_BYTES_MAX, restore_addresses, encode_addresses,
                         "the last addresses of host names are forgotten", .needs_cluster = false},
-    [MEMO_PROBLEMS] = {"problems", 2 * PAST_PROBLEMS_BYTES_MAX + ORDERS_BYTES_MAX, restore_problems,
+    [CACHE_FILE_PROBLEMS] = {"problems", 2 * PAST_PROBLEMS_BYTES_MAX + ORDERS_BYTES_MAX, restore_problems,
                        encode_problems, "a part of the history of problems and orders is lost",
                        .needs_cluster = true, .pause_ms = 1000, .bytes_per_ms = 16},
-    [MEMO_BACKUP] = {"backup", SERVER_BACKUP_MEMO_BYTES, raftd_backup_result_restore,
+    [CACHE_FILE_BACKUP] = {"backup", SERVER_BACKUP_FILE_BYTES, raftd_backup_result_restore,
                      raftd_backup_result_encode, "the result of the last backup is forgotten",
                      .needs_cluster = false},
 };
 
-static uint64_t edits_of(const struct server *s, enum memo m)
+static uint64_t edits_of(const struct server *s, enum cache_file_kind m)
 {
-    const uint64_t edits[MEMOS] = {[MEMO_LEADERS] = s->leaders.edits,
-                                   [MEMO_LOCKS] = node_lock_history(s->node)->edits,
-                                   [MEMO_NAMES] = node_names_edits(s->node),
-                                   [MEMO_DRAINED] = s->drain_requests,
-                                   [MEMO_COPIES] = node_copies_edits(s->node),
-                                   [MEMO_ADDRESSES] = s->book.edits,
-                                   [MEMO_PROBLEMS] =
+    const uint64_t edits[CACHE_FILE_KINDS] = {[CACHE_FILE_LEADERS] = s->leaders.edits,
+                                   [CACHE_FILE_LOCKS] = node_lock_history(s->node)->edits,
+                                   [CACHE_FILE_NAMES] = node_names_edits(s->node),
+                                   [CACHE_FILE_DRAINED] = s->drain_requests,
+                                   [CACHE_FILE_COPIES] = node_copies_edits(s->node),
+                                   [CACHE_FILE_ADDRESSES] = s->book.edits,
+                                   [CACHE_FILE_PROBLEMS] =
                                        s->past.edits + s->orders.edits + s->failures.edits,
-                                   [MEMO_BACKUP] = s->backup.edits};
+                                   [CACHE_FILE_BACKUP] = s->backup.edits};
 
     return edits[m];
 }
 
-static bool is_unsaved(const struct server *s, enum memo m)
+static bool is_unsaved(const struct server *s, enum cache_file_kind m)
 {
-    return s->memos[m].file && s->memos[m].saved != edits_of(s, m) &&
+    return s->cache_files[m].file && s->cache_files[m].saved != edits_of(s, m) &&
            (!kinds[m].needs_cluster || uuid_is_set(&s->seen_view.cluster));
 }
 
-static void save(struct server *s, enum memo m)
+static void save(struct server *s, enum cache_file_kind m)
 {
     struct buf content = BUF_INIT;
 
     kinds[m].encode(s, &content);
-    store_memo_write(s->memos[m].file, &content);
-    s->memos[m].saved = edits_of(s, m);
-    s->memos[m].save_at += kinds[m].bytes_per_ms ? content.size / kinds[m].bytes_per_ms : 0;
+    store_cache_file_write(s->cache_files[m].file, &content);
+    s->cache_files[m].saved = edits_of(s, m);
+    s->cache_files[m].save_at += kinds[m].bytes_per_ms ? content.size / kinds[m].bytes_per_ms : 0;
     buf_done(&content);
 }
 
-void raftd_memos_open(struct server *s)
+void raftd_cache_files_open(struct server *s)
 {
-    for (enum memo m = 0; m < MEMOS; m++) {
+    for (enum cache_file_kind m = 0; m < CACHE_FILE_KINDS; m++) {
         struct buf found = BUF_INIT;
         char why[80];
 
-        s->memos[m].file =
-            store_memo_open(s->config->data_dir, kinds[m].name, kinds[m].size_max, &found);
+        s->cache_files[m].file =
+            store_cache_file_open(s->config->data_dir, kinds[m].name, kinds[m].size_max, &found);
         if (found.size && !kinds[m].restore(s, &found)) {
             (void)snprintf(why, sizeof why,
                            "log/%s is incomplete, or of another cluster or version", kinds[m].name);
@@ -176,18 +176,18 @@ void raftd_memos_open(struct server *s)
     }
 }
 
-void raftd_memos_turn(struct server *s)
+void raftd_cache_files_turn(struct server *s)
 {
-    for (enum memo m = 0; m < MEMOS; m++) {
-        struct server_memo *memo = &s->memos[m];
-        bool is_ready = memo->file && store_memo_is_ready(memo->file); /* logs a failed write */
+    for (enum cache_file_kind m = 0; m < CACHE_FILE_KINDS; m++) {
+        struct server_cache_file *cache_file = &s->cache_files[m];
+        bool is_ready = cache_file->file && store_cache_file_is_ready(cache_file->file); /* logs a failed write */
 
-        if (memo->is_awaited && !is_unsaved(s, m) && (is_ready || !memo->file)) {
-            memo->is_awaited = false;
+        if (cache_file->is_awaited && !is_unsaved(s, m) && (is_ready || !cache_file->file)) {
+            cache_file->is_awaited = false;
             raftd_drain_saved(s);
         }
-        if (is_unsaved(s, m) && s->now >= memo->save_at) {
-            memo->save_at = s->now + kinds[m].pause_ms;
+        if (is_unsaved(s, m) && s->now >= cache_file->save_at) {
+            cache_file->save_at = s->now + kinds[m].pause_ms;
             if (is_ready) {
                 save(s, m);
             }
@@ -195,18 +195,18 @@ void raftd_memos_turn(struct server *s)
     }
 }
 
-mono_ms raftd_memos_due(const struct server *s)
+mono_ms raftd_cache_files_due(const struct server *s)
 {
     mono_ms due = UINT64_MAX;
 
-    for (enum memo m = 0; m < MEMOS; m++) {
-        due = is_unsaved(s, m) || s->memos[m].is_awaited ? mono_earlier(due, s->memos[m].save_at)
+    for (enum cache_file_kind m = 0; m < CACHE_FILE_KINDS; m++) {
+        due = is_unsaved(s, m) || s->cache_files[m].is_awaited ? mono_earlier(due, s->cache_files[m].save_at)
                                                          : due;
     }
     return due > s->now ? due : s->now + RETRY_MS;
 }
 
-void raftd_memos_close(struct server *s)
+void raftd_cache_files_close(struct server *s)
 {
     if (s->ran) {
         leader_history_stop(&s->leaders, mono_wall_ms());
@@ -215,14 +215,14 @@ void raftd_memos_close(struct server *s)
     /* The history of locks is also saved without an edit, because the revision in the file shows
      * the next process that it has missed nothing. */
     if (s->ran && node_lock_history(s->node)->count > 0) {
-        s->memos[MEMO_LOCKS].saved = UINT64_MAX;
+        s->cache_files[CACHE_FILE_LOCKS].saved = UINT64_MAX;
     }
-    for (enum memo m = 0; m < MEMOS; m++) {
-        if (s->ran && is_unsaved(s, m) && store_memo_wait(s->memos[m].file)) {
+    for (enum cache_file_kind m = 0; m < CACHE_FILE_KINDS; m++) {
+        if (s->ran && is_unsaved(s, m) && store_cache_file_wait(s->cache_files[m].file)) {
             save(s, m);
         }
-        if (s->memos[m].file) {
-            store_memo_close(s->memos[m].file);
+        if (s->cache_files[m].file) {
+            store_cache_file_close(s->cache_files[m].file);
         }
     }
 }

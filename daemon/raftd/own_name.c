@@ -53,20 +53,20 @@ void raftd_own_name_open(struct server *s)
 {
     const bool is_of_host = config_origin(s->config, "node", "name").is_computed;
     struct buf found = BUF_INIT, content = BUF_INIT;
-    struct store_memo *memo =
-        store_memo_open(s->config->data_dir, "name", NAME_SIZE + sizeof(uint32_t), &found);
+    struct store_cache_file *file =
+        store_cache_file_open(s->config->data_dir, "name", NAME_SIZE + sizeof(uint32_t), &found);
     const char *last = decode(s, &found);
 
     if (is_of_host && last[0] && strcmp(last, s->config->node_name) != 0) {
         follow_or_keep(s, last);
     }
     const char *next = is_of_host ? s->config->node_name : "";
-    if (memo && strcmp(last, next) != 0) {
+    if (file && strcmp(last, next) != 0) {
         encode(s, next, &content);
-        store_memo_write(memo, &content);
+        store_cache_file_write(file, &content);
     }
-    if (memo) {
-        store_memo_close(memo);
+    if (file) {
+        store_cache_file_close(file);
     }
     buf_done(&found);
     buf_done(&content);

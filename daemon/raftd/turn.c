@@ -261,7 +261,7 @@ static int turn(struct server *s)
     commands_identify_turn(s);
     show_lock_log_lines(s);
     show_look_turn(s);
-    raftd_memos_turn(s);
+    raftd_cache_files_turn(s);
     raftd_cert_watch_turn(s);
     raftd_backup_result_turn(s);
     server_address_turn(s);
@@ -315,7 +315,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, raftd_checkpoint_due(s));
     at = mono_earlier(at, lock_history_due(s));
     at = mono_earlier(at, s->problems.look_at);
-    at = mono_earlier(at, raftd_memos_due(s));
+    at = mono_earlier(at, raftd_cache_files_due(s));
     at = mono_earlier(at, raftd_file_due(s));
     at = mono_earlier(at, raftd_group_due(s));
     at = mono_earlier(at, raftd_certs_due(s));

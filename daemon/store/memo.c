@@ -16,7 +16,7 @@
 
 enum { STEP = 16 << 10 }; /* bytes by which the file grows */
 
-struct store_memo {
+struct store_cache_file {
     struct store_worker worker;
     struct buf dir, path, content;
     bool is_writing, hangs;
@@ -38,9 +38,9 @@ static void read_file(const char *path, size_t size_max, struct buf *out)
 
 /* Overwrites and syncs the cache file, on its thread. Space is allocated first, so that a full disk
  * leaves the old content intact. Returns 0 or -errno. */
-static int write_file(void *memo, const void *job)
+static int write_file(void *cache_file, const void *job)
 {
-    struct store_memo *m = memo;
+    struct store_cache_file *m = cache_file;
     const struct buf *content = job;
     int fd = open(m->worker.path, O_RDWR | O_CREAT | FILE_FLAGS, 0600);
 
@@ -59,7 +59,7 @@ static int write_file(void *memo, const void *job)
     return code;
 }
 
-static void note_result(struct store_memo *m, int code)
+static void note_result(struct store_cache_file *m, int code)
 {
     if (code && code != m->code) {
         log_warning("store", "a file cannot be written; raftd continues without it",
@@ -68,7 +68,7 @@ static void note_result(struct store_memo *m, int code)
     m->code = code;
 }
 
-static void memo_free(struct store_memo *m)
+static void cache_file_free(struct store_cache_file *m)
 {
     buf_done(&m->dir);
     buf_done(&m->path);
@@ -76,10 +76,10 @@ static void memo_free(struct store_memo *m)
     mem_free(m);
 }
 
-struct store_memo *store_memo_open(const char *data_dir, const char *name, size_t size_max,
+struct store_cache_file *store_cache_file_open(const char *data_dir, const char *name, size_t size_max,
                                    struct buf *found)
 {
-    struct store_memo *m = mem_zalloc(sizeof *m);
+    struct store_cache_file *m = mem_zalloc(sizeof *m);
 
     buf_printf(&m->dir, "%s/" STORE_ENV_LOG, data_dir);
     buf_printf(&m->path, "%s/%s", buf_str(&m->dir), name);
@@ -93,11 +93,11 @@ struct store_memo *store_memo_open(const char *data_dir, const char *name, size_
         store_worker_done(&m->worker);
     }
     note_result(m, code);
-    memo_free(m);
+    cache_file_free(m);
     return NULL;
 }
 
-bool store_memo_is_ready(struct store_memo *m)
+bool store_cache_file_is_ready(struct store_cache_file *m)
 {
     uint64_t took_us;
     int code;
@@ -109,12 +109,12 @@ bool store_memo_is_ready(struct store_memo *m)
     return !m->is_writing;
 }
 
-bool store_memo_has_failed(const struct store_memo *m)
+bool store_cache_file_has_failed(const struct store_cache_file *m)
 {
     return !m || m->code;
 }
 
-void store_memo_write(struct store_memo *m, const struct buf *content)
+void store_cache_file_write(struct store_cache_file *m, const struct buf *content)
 {
     store_worker_check_free(&m->worker);
     m->content.size = 0;
@@ -123,22 +123,22 @@ void store_memo_write(struct store_memo *m, const struct buf *content)
     store_worker_submit(&m->worker, &m->content);
 }
 
-bool store_memo_wait(struct store_memo *m)
+bool store_cache_file_wait(struct store_cache_file *m)
 {
     struct pollfd done = {.fd = m->worker.event_fd, .events = POLLIN};
 
     if (m->is_writing && !m->hangs) {
-        m->hangs = poll(&done, 1, STORE_MEMO_WAIT_MS) == 0;
+        m->hangs = poll(&done, 1, STORE_CACHE_FILE_WAIT_MS) == 0;
     }
-    return store_memo_is_ready(m);
+    return store_cache_file_is_ready(m);
 }
 
-void store_memo_close(struct store_memo *m)
+void store_cache_file_close(struct store_cache_file *m)
 {
-    if (!store_memo_wait(m)) {
+    if (!store_cache_file_wait(m)) {
         note_result(m, -ETIMEDOUT); /* the thread keeps the memory until the process ends */
         return;
     }
     store_worker_done(&m->worker);
-    memo_free(m);
+    cache_file_free(m);
 }

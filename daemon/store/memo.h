@@ -10,22 +10,22 @@
 
 #include "base/buf.h"
 
-struct store_memo;
+struct store_cache_file;
 
-enum { STORE_MEMO_WAIT_MS = 1000 };
+enum { STORE_CACHE_FILE_WAIT_MS = 1000 };
 
 /* Opens the cache file `name` in log/, and appends at most `size_max` bytes of its content to
  * `found`. Returns NULL if the writing thread cannot be started. */
-struct store_memo *store_memo_open(const char *data_dir, const char *name, size_t size_max,
+struct store_cache_file *store_cache_file_open(const char *data_dir, const char *name, size_t size_max,
                                    struct buf *found);
-bool store_memo_is_ready(struct store_memo *m); /* true if no write is in progress */
+bool store_cache_file_is_ready(struct store_cache_file *m); /* true if no write is in progress */
 /* true if the last write failed, or `m` is NULL */
-bool store_memo_has_failed(const struct store_memo *m);
-/* Starts writing a copy of `content` to the file. Call it only if store_memo_is_ready(). */
-void store_memo_write(struct store_memo *m, const struct buf *content);
-/* Waits at most STORE_MEMO_WAIT_MS for the current write, and returns true if it has ended. After
+bool store_cache_file_has_failed(const struct store_cache_file *m);
+/* Starts writing a copy of `content` to the file. Call it only if store_cache_file_is_ready(). */
+void store_cache_file_write(struct store_cache_file *m, const struct buf *content);
+/* Waits at most STORE_CACHE_FILE_WAIT_MS for the current write, and returns true if it has ended. After
  * one timeout, later calls do not wait. */
-bool store_memo_wait(struct store_memo *m);
-void store_memo_close(struct store_memo *m); /* first waits as store_memo_wait() does */
+bool store_cache_file_wait(struct store_cache_file *m);
+void store_cache_file_close(struct store_cache_file *m); /* first waits as store_cache_file_wait() does */
 
 #endif

@@ -138,7 +138,7 @@ static enum attach_verdict advance(struct route *r, const struct resource_contex
     if (call) {
         order(r, c, call);
     }
-    route_memo_follow(&r->memo, &c->how, r->attach.is_here);
+    route_cache_update(&r->cache, &c->how, r->attach.is_here);
     r->resource.fds[0] = r->runner.pid ? r->runner.socket : -1;
     r->resource.due =
         mono_earlier(attach_due(&r->attach), r->attach.call ? r->overdue_at : UINT64_MAX);
@@ -335,6 +335,6 @@ void route_open(struct route *r, const struct invocation *inv)
     const struct attach_rules rules = rules_of(inv);
 
     *r = (struct route){.resource = {.kind = &kind, .self = r}};
-    route_memo_open(&r->memo, inv);
-    attach_init(&r->attach, &rules, r->memo.is_here);
+    route_cache_open(&r->cache, inv);
+    attach_init(&r->attach, &rules, r->cache.is_here);
 }

@@ -12,7 +12,7 @@ enum { ROUTE_WHY_SIZE = sizeof((struct attach_runner_report){0}).why + 64 };
 struct route {
     struct resource resource;
     struct attach attach;
-    struct route_memo memo;
+    struct route_cache cache;
     struct subprocess runner;
     pid_t group;                      /* the process group of the running call; 0 if none */
     struct attach_runner_order order; /* the last command to the runner */

@@ -34,13 +34,13 @@ static uint64_t subject_of(const struct invocation *inv)
 
 /* Reads the stored answer of --attach. Only the state directory of raftd-lock@NAME is used, because
  * another unit's directory belongs to its program. */
-void route_memo_open(struct route_memo *m, const struct invocation *inv)
+void route_cache_open(struct route_cache *m, const struct invocation *inv)
 {
     const char *dir = getenv("STATE_DIRECTORY"); /* NOLINT(concurrency-mt-unsafe): one thread */
     const char *parent = dir ? strstr(dir, PARENT) : NULL;
     struct buf stored = BUF_INIT;
 
-    *m = (struct route_memo){0};
+    *m = (struct route_cache){0};
     if (parent && strcmp(parent + strlen(PARENT), inv->args[0]) == 0) {
         m->dir = dir;
         (void)snprintf(m->text, sizeof m->text, "here %016" PRIx64 "\n", subject_of(inv));
@@ -51,7 +51,7 @@ void route_memo_open(struct route_memo *m, const struct invocation *inv)
 
 /* Writes the cache file if `is_here`, and otherwise removes it, which also works on a full disk.
  * Returns 0, or an error. */
-static int store(const struct route_memo *m, bool is_here)
+static int store(const struct route_cache *m, bool is_here)
 {
     struct buf text = BUF_INIT;
 
@@ -68,9 +68,9 @@ static int store(const struct route_memo *m, bool is_here)
 
 /* The main function of the subprocess: stores each new answer. It begins with the current answer,
  * which also removes a file about another host, script or address. */
-static void run(void *memo)
+static void run(void *cache)
 {
-    const struct route_memo *m = memo;
+    const struct route_cache *m = cache;
     bool is_here = m->is_here;
 
     spawn_rename(m->how, "exec-memo");
@@ -87,7 +87,7 @@ static void run(void *memo)
     } while (recv(SUBPROCESS_SOCKET, &is_here, sizeof is_here, 0) > 0);
 }
 
-void route_memo_follow(struct route_memo *m, const struct spawn *how, bool is_here)
+void route_cache_update(struct route_cache *m, const struct spawn *how, bool is_here)
 {
     char none;
 

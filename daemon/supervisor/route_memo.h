@@ -8,7 +8,7 @@
 #include "client/options.h"
 #include "supervisor/process/subprocess.h"
 
-struct route_memo {
+struct route_cache {
     const char *dir; /* NULL if nothing is stored */
     char text[32];   /* the file's contents, with a hash of the host, script and addresses */
     bool is_here;    /* as read from the file, or as last sent to the subprocess */
@@ -16,9 +16,9 @@ struct route_memo {
     const struct spawn *how;
 };
 
-void route_memo_open(struct route_memo *m, const struct invocation *inv);
+void route_cache_open(struct route_cache *m, const struct invocation *inv);
 /* Stores `is_here` in the cache file through a subprocess, if it has changed. The first call has to
  * come before the program starts, or the subprocess would count as part of the program. */
-void route_memo_follow(struct route_memo *m, const struct spawn *how, bool is_here);
+void route_cache_update(struct route_cache *m, const struct spawn *how, bool is_here);
 
 #endif

@@ -57,20 +57,20 @@ struct server_shown {
     struct node_public public;    /* as `status` has it */
 };
 
-enum memo {
-    MEMO_LEADERS,
-    MEMO_LOCKS,
-    MEMO_NAMES,
-    MEMO_DRAINED,
-    MEMO_COPIES,
-    MEMO_ADDRESSES,
-    MEMO_PROBLEMS,
-    MEMO_BACKUP,
-    MEMOS
+enum cache_file_kind {
+    CACHE_FILE_LEADERS,
+    CACHE_FILE_LOCKS,
+    CACHE_FILE_NAMES,
+    CACHE_FILE_DRAINED,
+    CACHE_FILE_COPIES,
+    CACHE_FILE_ADDRESSES,
+    CACHE_FILE_PROBLEMS,
+    CACHE_FILE_BACKUP,
+    CACHE_FILE_KINDS
 };
 
-struct server_memo {
-    struct store_memo *file; /* may be NULL */
+struct server_cache_file {
+    struct store_cache_file *file; /* may be NULL */
     uint64_t saved;          /* the content's edit count at the last write */
     mono_ms save_at;         /* no write begins earlier */
     bool is_awaited;         /* a request is answered when all edits are written */
@@ -120,7 +120,7 @@ struct server_address { /* addresses.c */
 
 enum {
     SERVER_BACKUP_FAILURE_SIZE = 240,
-    SERVER_BACKUP_MEMO_BYTES = 20 + SERVER_BACKUP_FAILURE_SIZE
+    SERVER_BACKUP_FILE_BYTES = 20 + SERVER_BACKUP_FAILURE_SIZE
 };
 
 struct server_backup { /* backup_result.c. Times are since 1970, and 0 is none */
@@ -261,7 +261,7 @@ struct server {
     struct past_problems failures; /* failures of services, which have no duration */
     struct orders orders;
     struct server_lock_history lock_history;
-    struct server_memo memos[MEMOS];
+    struct server_cache_file cache_files[CACHE_FILE_KINDS];
     struct address_book book;
     uint64_t drain_requests; /* counts `drain` and `undrain`, as edits of their cache file */
     struct server_lock_list lock_lists[2]; /* for unprivileged clients, and for privileged ones */
