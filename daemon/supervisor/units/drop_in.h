@@ -12,7 +12,7 @@
 /* Writes the gates of the picked units durably, and removes those of former companions. In a dry
  * run, it only tests that it could. Returns 1 if a file has changed, 0 if none has, or an error:
  * -EEXIST if another lock has one of the named units. */
-int drop_in_write_gates(const struct agenda *a, struct ctl_error *e);
+int drop_in_write_gates(const struct unit_machine *a, struct ctl_error *e);
 
 /* Appends the paths of the lock's gates on this host to `paths`, for a message. Returns the number
  * of units that they belong to. Companions are included only with `with_companions`. */

@@ -29,19 +29,19 @@ struct unit_manager {
     const char *dir;
     int socket; /* -1 in a dry run */
     bool has_ended;
-    struct agenda_chores chores;
+    struct unit_actions chores;
     struct unit_manager_report report; /* the most recent report */
     char why[UNIT_WHY_SIZE];           /* the reason in that report, before explain_failure() */
     uint64_t opened_at_ms; /* when this process opened the gate, on the wall clock; or 0 */
     struct systemctl look, action;
-    struct agenda_event acted; /* `has_changed` and `is_foreign` */
+    struct unit_event acted; /* `has_changed` and `is_foreign` */
     const char *why_sealed;    /* why this process has closed all gates; "" if it has not */
     struct timespec loaded_at;
     struct packages packages;
     char root[UNIT_PATH_SIZE];
     struct pollfd polled[SOURCES + UNIT_GROUPS * TEAM_MAX];
     nfds_t polled_count;
-    struct agenda agenda;
+    struct unit_machine machine;
 };
 
 /* ---- Control groups ---- */
@@ -79,7 +79,7 @@ static void forget_groups(struct unit_manager *s)
 static void watch_groups(struct unit_manager *s)
 {
     forget_groups(s);
-    TEAM_EACH (&s->agenda.team, slot) {
+    TEAM_EACH (&s->machine.team, slot) {
         slot->unit.has_processes = false;
         for (uint32_t i = 0; slot->is_guarded && i < UNIT_GROUPS; i++) {
             const struct gate_path group = group_of(&slot->unit, i);
@@ -102,20 +102,20 @@ static void finish(struct unit_manager *s, int code, const char *what)
 
 static void call_systemctl(struct unit_manager *s, enum chore_type chore)
 {
-    systemctl_start(chore == CHORE_LOOK ? &s->look : &s->action, chore, &s->agenda.team);
+    systemctl_start(chore == CHORE_LOOK ? &s->look : &s->action, chore, &s->machine.team);
 }
 
 static void seek(struct unit_manager *s, enum chore_type chore)
 {
     (void)chore;
-    drop_in_seek(&s->agenda.team);
+    drop_in_seek(&s->machine.team);
     finish(s, 0, NULL);
 }
 
 static void write_gates(struct unit_manager *s, enum chore_type chore)
 {
     static struct ctl_error e; /* too large for the stack */
-    const int code = drop_in_write_gates(&s->agenda, &e);
+    const int code = drop_in_write_gates(&s->machine, &e);
 
     (void)chore;
     finish(s, 0, NULL);
@@ -132,7 +132,7 @@ static void list_groups(struct unit_manager *s, enum chore_type chore)
     struct buf lines = BUF_INIT;
 
     (void)chore;
-    TEAM_EACH (&s->agenda.team, slot) {
+    TEAM_EACH (&s->machine.team, slot) {
         for (uint32_t i = 0; slot->is_guarded && unit_is_killable(&slot->unit) && i < UNIT_GROUPS;
              i++) {
             const struct gate_path group = group_of(&slot->unit, i);
@@ -152,7 +152,7 @@ static void list_groups(struct unit_manager *s, enum chore_type chore)
 static void kill_picked(struct unit_manager *s, enum chore_type chore)
 {
     (void)chore;
-    TEAM_EACH (&s->agenda.team, slot) {
+    TEAM_EACH (&s->machine.team, slot) {
         for (uint32_t i = 0; slot->is_picked && i < UNIT_GROUPS; i++) {
             if (unit_group(&slot->unit, i)[0]) {
                 gate_kill_group(group_of(&slot->unit, i).text);
@@ -166,7 +166,7 @@ static void treat_users(struct unit_manager *s, enum chore_type chore)
     static const int signals[CHORE_TYPES] = {[CHORE_END_USERS] = SIGTERM,
                                              [CHORE_KILL_USERS] = SIGKILL};
 
-    TEAM_EACH (&s->agenda.team, slot) {
+    TEAM_EACH (&s->machine.team, slot) {
         if (slot->is_picked) {
             mount_users(slot->unit.where, signals[chore], &s->action.output);
         }
@@ -232,12 +232,12 @@ static void list_units(const struct team *t, struct unit_manager_units *out)
 
 /* Replaces the reason in a failure report by the journal's messages if the unit has ended without
  * an exit status or a signal, because only the journal then has the reason. */
-static void explain_failure(const struct unit_manager *s, struct agenda_report *r)
+static void explain_failure(const struct unit_manager *s, struct unit_report *r)
 {
-    if (r->news != AGENDA_FAILED || r->cause.code != CAUSE_UNIT_FAILED || r->cause.value) {
+    if (r->news != UNIT_REPORT_FAILED || r->cause.code != CAUSE_UNIT_FAILED || r->cause.value) {
         return;
     }
-    TEAM_EACH (&s->agenda.team, slot) {
+    TEAM_EACH (&s->machine.team, slot) {
         if (strcmp(slot->unit.id, r->cause.unit) == 0 && unit_is_at_rest(&slot->unit)) {
             journal_quote(slot->unit.id, s->opened_at_ms, r->why, sizeof r->why);
         }
@@ -248,17 +248,17 @@ static void explain_failure(const struct unit_manager *s, struct agenda_report *
  * are unread, so that they do not fill the socket of a frozen raftctl. */
 static void report(struct unit_manager *s, enum chore_type chore)
 {
-    const struct agenda_report *next = &s->chores.report, *last = &s->report.agenda;
+    const struct unit_report *next = &s->chores.report, *last = &s->report.status;
     const bool is_repeated = s->report.number == s->task.last.number && next->news == last->news &&
                              next->is_paused == last->is_paused && strcmp(next->why, s->why) == 0;
     int unread = 0;
 
     (void)chore;
     s->report.number = s->task.last.number;
-    s->report.agenda = *next;
+    s->report.status = *next;
     memcpy(s->why, next->why, sizeof s->why);
-    explain_failure(s, &s->report.agenda);
-    list_units(&s->agenda.team, &s->report.units);
+    explain_failure(s, &s->report.status);
+    list_units(&s->machine.team, &s->report.units);
     if (!is_repeated || (ioctl(s->socket, SIOCOUTQ, &unread) == 0 && !unread)) {
         (void)send(s->socket, &s->report, sizeof s->report, MSG_NOSIGNAL);
     }
@@ -297,40 +297,40 @@ static void (*const doers[CHORE_TYPES])(struct unit_manager *,
                                                             [CHORE_REPORT] = report,
                                                             [CHORE_WARN] = warn};
 
-static void tell(struct unit_manager *s, const struct agenda_event *event)
+static void tell(struct unit_manager *s, const struct unit_event *event)
 {
     watch_groups(s);
-    agenda_step(&s->agenda, mono_now_ms(), event, &s->chores);
-    if (!s->agenda.is_looking) {
+    unit_machine_step(&s->machine, mono_now_ms(), event, &s->chores);
+    if (!s->machine.is_looking) {
         systemctl_give_up(&s->look);
     }
     for (uint32_t i = 0; i < s->chores.count; i++) {
         const enum chore_type chore = s->chores.items[i];
 
-        if (chore == s->agenda.action) {
+        if (chore == s->machine.action) {
             systemctl_give_up(&s->action);
         }
         doers[chore](s, chore);
     }
-    if (!s->agenda.action) {
+    if (!s->machine.action) {
         systemctl_give_up(&s->action);
     }
 }
 
 /* ---- Events. The timer comes last ---- */
 
-static bool next_order(struct unit_manager *s, struct agenda_event *out)
+static bool next_order(struct unit_manager *s, struct unit_event *out)
 {
     const uint64_t number = s->task.last.number;
     const bool was_paused = s->task.last.is_paused;
     const ssize_t n = recv(s->socket, &s->task.last, sizeof s->task.last, MSG_DONTWAIT);
 
     if (n > 0) {
-        agenda_configure(&s->agenda, &s->task.last.settings);
+        unit_machine_configure(&s->machine, &s->task.last.settings);
     }
     s->has_ended |= s->socket >= 0 && (n == 0 || (n < 0 && errno != EAGAIN));
-    *out = (struct agenda_event){.type =
-                                     s->task.last.number == number ? AGENDA_PAUSED : AGENDA_ORDERED,
+    *out = (struct unit_event){.type =
+                                     s->task.last.number == number ? UNIT_EVENT_PAUSED : UNIT_EVENT_COMMAND,
                                  .order = s->task.last.order,
                                  .is_paused = s->task.last.is_paused};
     return n > 0 && (s->task.last.number != number || s->task.last.is_paused != was_paused);
@@ -349,11 +349,11 @@ static bool has_reloaded(struct unit_manager *s)
     return last.tv_sec != s->loaded_at.tv_sec || last.tv_nsec != s->loaded_at.tv_nsec;
 }
 
-static struct agenda_event end_of(struct unit_manager *s, struct systemctl *ended)
+static struct unit_event end_of(struct unit_manager *s, struct systemctl *ended)
 {
-    struct agenda_event event = s->acted;
+    struct unit_event event = s->acted;
 
-    event.type = ended == &s->look ? AGENDA_LOOKED : AGENDA_ACTED;
+    event.type = ended == &s->look ? UNIT_EVENT_POLLED : UNIT_EVENT_ACTED;
     event.text = buf_str(&ended->output);
     event.has_failed = ended->has_failed;
     return event;
@@ -361,9 +361,9 @@ static struct agenda_event end_of(struct unit_manager *s, struct systemctl *ende
 
 /* Returns the next event for the state machine, or the timer event if none is pending. The result
  * of an action comes first, because a command from raftctl would discard it. */
-static struct agenda_event next_event(struct unit_manager *s)
+static struct unit_event next_event(struct unit_manager *s)
 {
-    struct agenda_event event;
+    struct unit_event event;
 
     if (systemctl_has_ended(&s->action)) {
         return end_of(s, &s->action);
@@ -371,14 +371,14 @@ static struct agenda_event next_event(struct unit_manager *s)
     if (next_order(s, &event)) {
         return event;
     }
-    if (agenda_is_open(&s->agenda) && gate_is_sealed(s->dir)) {
-        return (struct agenda_event){.type = AGENDA_SEALED, .text = s->why_sealed};
+    if (unit_machine_is_gate_open(&s->machine) && gate_is_sealed(s->dir)) {
+        return (struct unit_event){.type = UNIT_EVENT_SEALED, .text = s->why_sealed};
     }
     if (has_reloaded(s)) {
-        return (struct agenda_event){.type = AGENDA_RELOADED};
+        return (struct unit_event){.type = UNIT_EVENT_RELOADED};
     }
     return systemctl_has_ended(&s->look) ? end_of(s, &s->look)
-                                         : (struct agenda_event){.type = AGENDA_TIMER};
+                                         : (struct unit_event){.type = UNIT_EVENT_TIMER};
 }
 
 static void doze(struct unit_manager *s)
@@ -386,7 +386,7 @@ static void doze(struct unit_manager *s)
     const mono_ms now = mono_now_ms();
     const mono_ms step_at =
         mono_earlier(runner_due(&s->look.runner), runner_due(&s->action.runner));
-    const mono_ms due = mono_earlier(agenda_due(&s->agenda, now), step_at);
+    const mono_ms due = mono_earlier(unit_machine_due(&s->machine, now), step_at);
     const mono_ms until = mono_earlier(due, now + DOZE_MS_MAX);
 
     s->polled[0] = (struct pollfd){.fd = s->socket, .events = POLLIN};
@@ -397,15 +397,15 @@ static void doze(struct unit_manager *s)
 
 static void take_turn(struct unit_manager *s)
 {
-    struct agenda_event event = next_event(s);
+    struct unit_event event = next_event(s);
     struct installation_sight sight;
 
-    if (agenda_asks_for_sight(&s->agenda, event.type)) {
-        sight = packages_look(&s->packages, &s->agenda.team);
+    if (unit_machine_needs_package_state(&s->machine, event.type)) {
+        sight = packages_look(&s->packages, &s->machine.team);
         event.sight = &sight;
     }
     tell(s, &event);
-    if (event.type == AGENDA_TIMER && !s->chores.count && !s->has_ended) {
+    if (event.type == UNIT_EVENT_TIMER && !s->chores.count && !s->has_ended) {
         doze(s);
     }
 }
@@ -438,24 +438,24 @@ static struct unit_manager *new_manager(const struct unit_manager_task *task, in
     s->polled_count = SOURCES;
     find_root(s);
     (void)has_reloaded(s);
-    s->agenda.team.host = (struct unit_host){.lock = task->lock, .root = s->root};
+    s->machine.team.host = (struct unit_host){.lock = task->lock, .root = s->root};
     for (uint32_t i = 0; i < task->names->count; i++) {
-        team_name(&s->agenda.team, task->names->text[i]);
+        team_name(&s->machine.team, task->names->text[i]);
     }
-    agenda_init(&s->agenda, &task->settings, has_leftovers);
+    unit_machine_init(&s->machine, &task->settings, has_leftovers);
     return s;
 }
 
 void unit_manager_run(void *arg)
 {
     const struct unit_manager_task *task = arg;
-    const enum agenda_order order = task->last.order;
+    const enum unit_machine_command order = task->last.order;
     struct unit_manager *s =
-        new_manager(task, SUBPROCESS_SOCKET, order != AGENDA_WAIT || gate_kill(task->dir.text));
+        new_manager(task, SUBPROCESS_SOCKET, order != UNIT_COMMAND_WAIT || gate_kill(task->dir.text));
 
     spawn_rename(task->how, "exec-units");
-    if (order != AGENDA_WAIT) {
-        tell(s, &(struct agenda_event){.type = AGENDA_ORDERED, .order = order});
+    if (order != UNIT_COMMAND_WAIT) {
+        tell(s, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .order = order});
     }
     while (!s->has_ended) {
         take_turn(s);
@@ -466,18 +466,18 @@ uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
                           struct unit_manager_report *out)
 {
     struct unit_manager *s = new_manager(task, -1, false);
-    const struct team *t = &s->agenda.team;
+    const struct team *t = &s->machine.team;
     uint32_t refused = 0;
 
-    s->report.agenda = (struct agenda_report){.news = AGENDA_UNFIT};
-    while (s->report.agenda.news == AGENDA_UNFIT && !s->report.agenda.why[0] &&
+    s->report.status = (struct unit_report){.news = UNIT_REPORT_UNFIT};
+    while (s->report.status.news == UNIT_REPORT_UNFIT && !s->report.status.why[0] &&
            mono_now_ms() < until) {
         take_turn(s);
     }
     *out = s->report;
     for (uint32_t i = t->named; i-- > 0;) {
         refused =
-            t->slots[i].is_read && team_refuses(t, &t->slots[i], out->agenda.why) ? i + 1 : refused;
+            t->slots[i].is_read && team_refuses(t, &t->slots[i], out->status.why) ? i + 1 : refused;
     }
     systemctl_give_up(&s->look);
     systemctl_give_up(&s->action);

@@ -12,10 +12,10 @@
 #include "supervisor/units/reset.h"
 
 struct unit_manager_order {
-    enum agenda_order order;
+    enum unit_machine_command order;
     /* echoed in the reports. If it is unchanged, only the next two fields are new */
     uint64_t number;
-    struct agenda_settings settings;
+    struct unit_machine_settings settings;
     bool is_paused;
 };
 
@@ -25,7 +25,7 @@ struct unit_manager_task { /* all borrowed. The strings must not point into the 
     const char *lock;
     struct gate_path dir; /* the runtime directory (gate.h) */
     struct reset reset;
-    struct agenda_settings settings;
+    struct unit_machine_settings settings;
     struct unit_manager_order last;
     void (*warn)(void *arg, const char *text); /* if NULL, warnings go to stderr */
     void *arg;
@@ -38,7 +38,7 @@ struct unit_manager_units { /* the names of the guarded units, separated by blan
 
 struct unit_manager_report {
     uint64_t number;
-    struct agenda_report agenda;
+    struct unit_report status;
     struct unit_manager_units units;
 };
 

@@ -19,13 +19,13 @@ enum {
 
 static const char has_died[] = "the process exec-units, which runs the units, has died";
 
-static void remember(struct units *u, enum agenda_news news, const char *why)
+static void remember(struct units *u, enum unit_report_type news, const char *why)
 {
-    u->last = (struct agenda_report){.news = news, .until = ctl_deadline(AGENDA_FIRST_MS)};
+    u->last = (struct unit_report){.news = news, .until = ctl_deadline(UNIT_FIRST_REPORT_MS)};
     (void)snprintf(u->last.why, sizeof u->last.why, "%s", why);
 }
 
-static enum agenda_order last_order(const struct units *u)
+static enum unit_machine_command last_order(const struct units *u)
 {
     return u->task.last.order;
 }
@@ -33,7 +33,7 @@ static enum agenda_order last_order(const struct units *u)
 /* Receives the unit manager's next report on the last command, and starts the manager if needed.
  * Returns 1 for a report, 0 if there is none, or a negative value if the manager has died or cannot
  * be started. A replacement manager kills the units instead of starting them again. */
-static int next_report(struct units *u, struct resource_context *c, struct agenda_report *out)
+static int next_report(struct units *u, struct resource_context *c, struct unit_report *out)
 {
     struct unit_manager_report report;
     int code;
@@ -45,7 +45,7 @@ static int next_report(struct units *u, struct resource_context *c, struct agend
         struct unit_manager_task task = u->task;
 
         task.how = &c->how;
-        task.last.order = last_order(u) == AGENDA_START ? AGENDA_KILL : last_order(u);
+        task.last.order = last_order(u) == UNIT_COMMAND_START ? UNIT_COMMAND_KILL : last_order(u);
         u->manager_at = ctl_deadline(AGAIN_MS);
         (void)subprocess_start(&u->manager, unit_manager_run, &task);
     }
@@ -53,7 +53,7 @@ static int next_report(struct units *u, struct resource_context *c, struct agend
            report.number != u->task.last.number) {
     }
     if (code > 0) {
-        *out = report.agenda;
+        *out = report.status;
         u->names = report.units;
         c->units = u->names.text;
         c->companions = u->names.text + u->names.companions;
@@ -73,7 +73,7 @@ static void send_order(struct units *u)
     }
 }
 
-static void give_order(struct units *u, enum agenda_order order)
+static void give_order(struct units *u, enum unit_machine_command order)
 {
     u->task.last.order = order;
     u->task.last.number++;
@@ -88,10 +88,10 @@ static struct fitness judge(struct resource *r, struct resource_context *c)
     while ((code = next_report(u, c, &u->last)) > 0) {
     }
     if (code < 0) {
-        remember(u, AGENDA_UNFIT, has_died);
+        remember(u, UNIT_REPORT_UNFIT, has_died);
     }
     c->fitness.leftover = u->last.is_stuck ? u->last.why : NULL;
-    return agenda_fitness(&u->last, mono_now_ms());
+    return unit_report_fitness(&u->last, mono_now_ms());
 }
 
 /* ---- The enforcer (U5) ---- */
@@ -165,7 +165,7 @@ static void start(struct resource *r, struct resource_context *c)
         fail(r, "cannot guard the units: ", err_text(code));
     } else {
         healing_arm(u->task.reset.healing);
-        give_order(u, AGENDA_START);
+        give_order(u, UNIT_COMMAND_START);
     }
 }
 
@@ -179,18 +179,18 @@ static void follow_pause(struct resource *r, struct resource_context *c)
 }
 
 static void take_news(struct units *u, struct resource_context *c,
-                      const struct agenda_report *report)
+                      const struct unit_report *report)
 {
     struct resource *r = &u->resource;
 
-    if (report->news == AGENDA_UP && report->is_paused == u->task.last.is_paused) {
+    if (report->news == UNIT_REPORT_UP && report->is_paused == u->task.last.is_paused) {
         u->last = *report;
         c->units_resume = false;
         c->restarts += report->restarts;
         resource_report(r, EVENT_UP)->is_starting = report->why[0] != 0;
         r->report.trouble.text = u->last.why;
         resource_report_cause(r, &report->cause);
-    } else if (report->news == AGENDA_FAILED) {
+    } else if (report->news == UNIT_REPORT_FAILED) {
         fail(r, "", report->why);
         r->report.trouble.ending = report->was_stopped ? ENDING_STOPPED : ENDING_DIED;
         if (report->cause.code) {
@@ -201,15 +201,15 @@ static void take_news(struct units *u, struct resource_context *c,
     }
 }
 
-static void take_news_of_stop(struct units *u, const struct agenda_report *report)
+static void take_news_of_stop(struct units *u, const struct unit_report *report)
 {
-    if (report->news == AGENDA_STOPS || report->news == AGENDA_STUCK) {
+    if (report->news == UNIT_REPORT_STOPPING || report->news == UNIT_REPORT_STUCK) {
         u->last = *report;
-        u->stuck_at = report->news == AGENDA_STUCK ? 0 : u->stuck_at;
-    } else if (report->news == AGENDA_DOWN) {
+        u->stuck_at = report->news == UNIT_REPORT_STUCK ? 0 : u->stuck_at;
+    } else if (report->news == UNIT_REPORT_DOWN) {
         guard_end(&u->guard);
-        u->task.last.order = AGENDA_WAIT;
-        remember(u, AGENDA_UNFIT, "");
+        u->task.last.order = UNIT_COMMAND_WAIT;
+        remember(u, UNIT_REPORT_UNFIT, "");
         resource_report(&u->resource, EVENT_DOWN)->was_killed = mono_now_ms() >= u->kill_at;
     }
 }
@@ -224,10 +224,10 @@ static void mind_guardian(struct units *u, const struct resource_context *c)
     if (is_dead) {
         guard_end(&u->guard);
     }
-    if (last_order(u) != AGENDA_KILL && (is_dead || mono_now_ms() >= times_of(c).kill_at)) {
+    if (last_order(u) != UNIT_COMMAND_KILL && (is_dead || mono_now_ms() >= times_of(c).kill_at)) {
         (void)gate_kill(u->task.dir.text);
-        give_order(u, AGENDA_KILL);
-        fail(&u->resource, AGENDA_KILLED, is_dead ? "their guardian has died" : AGENDA_TOO_LATE);
+        give_order(u, UNIT_COMMAND_KILL);
+        fail(&u->resource, UNIT_WHY_KILLED, is_dead ? "their guardian has died" : UNIT_WHY_TOO_LATE);
     }
 }
 
@@ -254,13 +254,13 @@ static void turn(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
     const bool is_stopped = c->supervisor->tenure.resources[r->number] == RESOURCE_STOPPING;
-    struct agenda_report report;
+    struct unit_report report;
     int code = 0;
 
     mind_guardian(u, c);
-    while (!r->has_report && (is_stopped || last_order(u) == AGENDA_START) &&
+    while (!r->has_report && (is_stopped || last_order(u) == UNIT_COMMAND_START) &&
            (code = next_report(u, c, &report)) > 0) {
-        if (last_order(u) == AGENDA_START) {
+        if (last_order(u) == UNIT_COMMAND_START) {
             take_news(u, c, &report);
         } else {
             take_news_of_stop(u, &report);
@@ -273,7 +273,7 @@ static void turn(struct resource *r, struct resource_context *c)
     }
     r->fds[1] = u->guard.pid ? u->guard.fd : -1;
     r->due = mono_earlier(u->stuck_at, u->manager.pid ? UINT64_MAX : u->manager_at);
-    r->due = mono_earlier(r->due, last_order(u) == AGENDA_KILL ? UINT64_MAX : times_of(c).kill_at);
+    r->due = mono_earlier(r->due, last_order(u) == UNIT_COMMAND_KILL ? UINT64_MAX : times_of(c).kill_at);
 }
 
 static void stop(struct resource *r, struct resource_context *c)
@@ -285,7 +285,7 @@ static void stop(struct resource *r, struct resource_context *c)
         u->manager.pid = u->guard.pid = 0;
         u->manager_at = 0;
     }
-    remember(u, AGENDA_STOPS, AGENDA_NO_ANSWER);
+    remember(u, UNIT_REPORT_STOPPING, UNIT_WHY_NO_ANSWER);
     u->kill_at = ctl_deadline(is_orphan ? 0 : u->task.settings.grace_ms);
     u->stuck_at = u->kill_at + STUCK_MS;
     gate_close(u->task.dir.text);
@@ -293,16 +293,16 @@ static void stop(struct resource *r, struct resource_context *c)
         guard_set_grace(&u->guard, u->task.settings.grace_ms);
         guard_stop(&u->guard);
     }
-    if (last_order(u) != AGENDA_KILL) {
-        give_order(u, u->guard.pid ? AGENDA_STOP : AGENDA_KILL);
+    if (last_order(u) != UNIT_COMMAND_KILL) {
+        give_order(u, u->guard.pid ? UNIT_COMMAND_STOP : UNIT_COMMAND_KILL);
     }
 }
 
 /* ---- The options ---- */
 
-static struct agenda_settings settings_of(const struct invocation *inv, uint64_t grace_ms)
+static struct unit_machine_settings settings_of(const struct invocation *inv, uint64_t grace_ms)
 {
-    return (struct agenda_settings){
+    return (struct unit_machine_settings){
         .grace_ms = grace_ms,
         .start_ms = options_number(inv, OPT_CHECK_START, 0),
         .ends_users = inv->set[OPT_FORCE_UNMOUNT],
@@ -336,13 +336,13 @@ static int ask_systemd(struct units *u, struct invocation *inv, struct ctl_error
     u->task.warn = count_warning;
     u->task.arg = inv;
     const uint32_t refused = unit_manager_try(&u->task, until, &report);
-    const struct fitness fitness = agenda_fitness(&report.agenda, mono_now_ms());
+    const struct fitness fitness = unit_report_fitness(&report.status, mono_now_ms());
 
     u->names = report.units;
     if (fitness.verdict == FITNESS_FIT) {
         return 0;
     }
-    (void)ctl_fail(e, -RD_ENOT_READY, "%s", fitness.why ? fitness.why : AGENDA_NO_ANSWER);
+    (void)ctl_fail(e, -RD_ENOT_READY, "%s", fitness.why ? fitness.why : UNIT_WHY_NO_ANSWER);
     return lock_file_blame(inv, refused ? inv->units.line[refused - 1] : 0, e);
 }
 
@@ -425,7 +425,7 @@ int units_open(struct units *u, struct invocation *inv, const char *dir, uint64_
         .task = {
             .names = &inv->units, .lock = inv->args[0], .settings = settings_of(inv, grace_ms)}};
     (void)snprintf(u->task.dir.text, sizeof u->task.dir.text, "%s", dir ? dir : "");
-    remember(u, AGENDA_UNFIT, "");
+    remember(u, UNIT_REPORT_UNFIT, "");
     if (code) {
         return code;
     }

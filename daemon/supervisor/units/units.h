@@ -15,7 +15,7 @@ struct units {
     struct guard guard;
     struct unit_manager_units names;
     /* the last report on whether the units are fit, work, or do not stop */
-    struct agenda_report last;
+    struct unit_report last;
     mono_ms manager_at; /* the earliest start of a new unit manager */
     mono_ms stuck_at;   /* when to report that the stop is stuck; UINT64_MAX for never */
     mono_ms kill_at;    /* the end of the current stop's grace period */

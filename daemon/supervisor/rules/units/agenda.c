@@ -13,16 +13,16 @@ enum {
     TICK_MS = 250, /* how often a holder checks its time limits */
 };
 
-void agenda_init(struct agenda *a, const struct agenda_settings *settings, bool has_leftovers)
+void unit_machine_init(struct unit_machine *a, const struct unit_machine_settings *settings, bool has_leftovers)
 {
     a->settings = *settings;
-    a->last.news = AGENDA_UNFIT;
+    a->last.news = UNIT_REPORT_UNFIT;
     a->team.is_open = has_leftovers;
     /* U8: leftovers are killed at once */
-    a->phase = has_leftovers ? AGENDA_IS_STOPPING : AGENDA_STANDS_BY;
+    a->phase = has_leftovers ? UNIT_PHASE_STOPPING : UNIT_PHASE_STANDBY;
 }
 
-void agenda_configure(struct agenda *a, const struct agenda_settings *settings)
+void unit_machine_configure(struct unit_machine *a, const struct unit_machine_settings *settings)
 {
     a->settings = *settings;
 }
@@ -33,26 +33,26 @@ void agenda_configure(struct agenda *a, const struct agenda_settings *settings)
  * the units were last proven down, a stop is confirmed at once. */
 static void on_order(const struct turn *x)
 {
-    const enum agenda_order order = x->in->order;
+    const enum unit_machine_command order = x->in->order;
 
-    rd_assert(order != AGENDA_WAIT);
-    x->a->last = (struct agenda_report){.news = AGENDA_UNFIT};
-    if (order == AGENDA_START) {
+    rd_assert(order != UNIT_COMMAND_WAIT);
+    x->a->last = (struct unit_report){.news = UNIT_REPORT_UNFIT};
+    if (order == UNIT_COMMAND_START) {
         hold_begin(x);
     } else if (x->t->is_open || !team_is_at_rest(x->t)) {
-        stop_begin(x, order == AGENDA_KILL ? 0 : UINT64_MAX, true);
+        stop_begin(x, order == UNIT_COMMAND_KILL ? 0 : UINT64_MAX, true);
     } else {
         turn_do(x, CHORE_SEAL);
         turn_do(x, CHORE_FORGET);
         x->a->survey.listed = 0;
-        (void)turn_report(x, AGENDA_DOWN, "%s", "");
-        turn_enter(x, AGENDA_STANDS_BY);
+        (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
+        turn_enter(x, UNIT_PHASE_STANDBY);
     }
 }
 
 static void on_looked(const struct turn *x)
 {
-    struct agenda *a = x->a;
+    struct unit_machine *a = x->a;
 
     if (!a->is_looking) {
         return;
@@ -65,8 +65,8 @@ static void on_looked(const struct turn *x)
         a->look_ms[0] = x->now - a->asked_at;
     }
     (void)retry_later(&a->look, x->now,
-                      a->phase == AGENDA_STANDS_BY ? turn_pause_ms(a) : LOOK_MS_MIN,
-                      a->phase == AGENDA_IS_STOPPING ? LOOK_MS : turn_pause_ms(a));
+                      a->phase == UNIT_PHASE_STANDBY ? turn_pause_ms(a) : LOOK_MS_MIN,
+                      a->phase == UNIT_PHASE_STOPPING ? LOOK_MS : turn_pause_ms(a));
     if (missing) {
         STEP_PRINT(a->silence, "systemctl show says nothing about %s", missing->name);
     } else if (x->in->has_failed) {
@@ -88,7 +88,7 @@ static void on_acted(const struct turn *x)
     }
     if (action <= CHORE_RELOAD) {
         survey_take(x, action);
-    } else if (x->a->phase == AGENDA_HOLDS) {
+    } else if (x->a->phase == UNIT_PHASE_HOLDING) {
         hold_take(x, action);
     } else {
         stop_take(x, action);
@@ -104,15 +104,15 @@ static void on_reloaded(const struct turn *x)
  * be frozen, and the guardian kills the services, but cannot stop a mount (U5). */
 static void on_sealed(const struct turn *x)
 {
-    rd_assert(agenda_is_open(x->a));
-    (void)turn_report(x, AGENDA_FAILED, AGENDA_KILLED "%s",
-                      x->in->text[0] ? x->in->text : AGENDA_TOO_LATE);
+    rd_assert(unit_machine_is_gate_open(x->a));
+    (void)turn_report(x, UNIT_REPORT_FAILED, UNIT_WHY_KILLED "%s",
+                      x->in->text[0] ? x->in->text : UNIT_WHY_TOO_LATE);
     stop_begin(x, 0, true);
 }
 
 static void on_timer(const struct turn *x)
 {
-    if (x->now >= x->a->survey.at + SURVEY_MS && x->a->phase != AGENDA_IS_STOPPING &&
+    if (x->now >= x->a->survey.at + SURVEY_MS && x->a->phase != UNIT_PHASE_STOPPING &&
         !x->a->is_looking) {
         survey_renew(x, false);
     }
@@ -122,7 +122,7 @@ static void on_timer(const struct turn *x)
 
 /* Returns the time of the next poll of systemd. Polls are rare while systemd starts or stops a
  * unit, because they would only slow it down. */
-static mono_ms look_at(const struct agenda *a)
+static mono_ms look_at(const struct unit_machine *a)
 {
     if (a->is_looking) {
         return UINT64_MAX;
@@ -137,14 +137,14 @@ static mono_ms look_at(const struct agenda *a)
 /* Returns true if the next poll has to include this guarded unit. A query about a unit that is not
  * loaded costs systemd milliseconds. So a companion whose state is steady is left to the periodic
  * discovery, and to its control group. */
-static bool matters(const struct agenda *a, const struct slot *s)
+static bool matters(const struct unit_machine *a, const struct slot *s)
 {
-    if (a->phase == AGENDA_IS_STOPPING || s->may_run || s->is_passing) {
+    if (a->phase == UNIT_PHASE_STOPPING || s->may_run || s->is_passing) {
         return true;
     }
     const bool shows_in_its_group = unit_is_daemon(&s->unit) || unit_is_job(&s->unit);
     const bool may_be_skipped = s->has_run && s->needs && !s->unit.has_processes;
-    return s->has_stirred || (a->phase == AGENDA_HOLDS &&
+    return s->has_stirred || (a->phase == UNIT_PHASE_HOLDING &&
                               (!shows_in_its_group || may_be_skipped || hold_watches(&a->team, s)));
 }
 
@@ -161,18 +161,18 @@ static void look(const struct turn *x)
     turn_do(x, CHORE_LOOK);
 }
 
-void agenda_step(struct agenda *a, mono_ms now, const struct agenda_event *in,
-                 struct agenda_chores *out)
+void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_event *in,
+                 struct unit_actions *out)
 {
     static void (*const takers[])(const struct turn *) = {
-        [AGENDA_TIMER] = on_timer,   [AGENDA_ORDERED] = on_order,     [AGENDA_LOOKED] = on_looked,
-        [AGENDA_ACTED] = on_acted,   [AGENDA_RELOADED] = on_reloaded, [AGENDA_SEALED] = on_sealed,
-        [AGENDA_PAUSED] = hold_pause};
-    static void (*const works[])(const struct turn *) = {[AGENDA_STANDS_BY] = standby_work,
-                                                         [AGENDA_HOLDS] = hold_work,
-                                                         [AGENDA_IS_STOPPING] = stop_work};
+        [UNIT_EVENT_TIMER] = on_timer,   [UNIT_EVENT_COMMAND] = on_order,     [UNIT_EVENT_POLLED] = on_looked,
+        [UNIT_EVENT_ACTED] = on_acted,   [UNIT_EVENT_RELOADED] = on_reloaded, [UNIT_EVENT_SEALED] = on_sealed,
+        [UNIT_EVENT_PAUSED] = hold_pause};
+    static void (*const works[])(const struct turn *) = {[UNIT_PHASE_STANDBY] = standby_work,
+                                                         [UNIT_PHASE_HOLDING] = hold_work,
+                                                         [UNIT_PHASE_STOPPING] = stop_work};
     const struct turn x = {.a = a, .t = &a->team, .now = now, .in = in, .out = out};
-    const enum agenda_phase phase = a->phase;
+    const enum unit_machine_phase phase = a->phase;
 
     out->count = 0;
     a->has_news = a->has_read;
@@ -199,21 +199,21 @@ void agenda_step(struct agenda *a, mono_ms now, const struct agenda_event *in,
     }
 }
 
-mono_ms agenda_due(const struct agenda *a, mono_ms now)
+mono_ms unit_machine_due(const struct unit_machine *a, mono_ms now)
 {
-    if (a->phase == AGENDA_IS_STOPPING) {
+    if (a->phase == UNIT_PHASE_STOPPING) {
         return mono_earlier(look_at(a), stop_due(a, now));
     }
-    return mono_earlier(look_at(a), a->phase == AGENDA_HOLDS ? now + TICK_MS : UINT64_MAX);
+    return mono_earlier(look_at(a), a->phase == UNIT_PHASE_HOLDING ? now + TICK_MS : UINT64_MAX);
 }
 
-struct fitness agenda_fitness(const struct agenda_report *last, mono_ms now)
+struct fitness unit_report_fitness(const struct unit_report *last, mono_ms now)
 {
-    if (last->news == AGENDA_UNFIT && last->why[0]) {
+    if (last->news == UNIT_REPORT_UNFIT && last->why[0]) {
         return (struct fitness){FITNESS_UNFIT, last->why, last->is_stuck ? PUBLIC_WHY_STUCK : NULL};
     }
     if (now >= last->until) {
-        return (struct fitness){.verdict = FITNESS_UNFIT, .why = AGENDA_NO_ANSWER};
+        return (struct fitness){.verdict = FITNESS_UNFIT, .why = UNIT_WHY_NO_ANSWER};
     }
-    return (struct fitness){.verdict = last->news == AGENDA_FIT ? FITNESS_FIT : FITNESS_UNKNOWN};
+    return (struct fitness){.verdict = last->news == UNIT_REPORT_FIT ? FITNESS_FIT : FITNESS_UNKNOWN};
 }

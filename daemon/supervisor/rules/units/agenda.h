@@ -14,31 +14,31 @@
 #include "supervisor/rules/units/installation.h"
 #include "supervisor/rules/units/team.h"
 
-enum agenda_order { AGENDA_WAIT, AGENDA_START, AGENDA_STOP, AGENDA_KILL };
+enum unit_machine_command { UNIT_COMMAND_WAIT, UNIT_COMMAND_START, UNIT_COMMAND_STOP, UNIT_COMMAND_KILL };
 
-enum agenda_news {
-    AGENDA_FIT,
-    AGENDA_UNFIT,
-    AGENDA_UP, /* all units were started. If there is a reason, one of them does not work now */
-    AGENDA_FAILED,
-    AGENDA_STOPS, /* the unit that `why` names is being stopped */
-    AGENDA_STUCK,
-    AGENDA_DOWN, /* all units are proven down, after AGENDA_STOP or AGENDA_KILL */
+enum unit_report_type {
+    UNIT_REPORT_FIT,
+    UNIT_REPORT_UNFIT,
+    UNIT_REPORT_UP, /* all units were started. If there is a reason, one of them does not work now */
+    UNIT_REPORT_FAILED,
+    UNIT_REPORT_STOPPING, /* the unit that `why` names is being stopped */
+    UNIT_REPORT_STUCK,
+    UNIT_REPORT_DOWN, /* all units are proven down, after UNIT_COMMAND_STOP or UNIT_COMMAND_KILL */
 };
 
-#define AGENDA_NO_ANSWER "systemd does not answer"
-#define AGENDA_KILLED "the units were killed, because "
-#define AGENDA_TOO_LATE "the lease was not renewed in time"
+#define UNIT_WHY_NO_ANSWER "systemd does not answer"
+#define UNIT_WHY_KILLED "the units were killed, because "
+#define UNIT_WHY_TOO_LATE "the lease was not renewed in time"
 
-struct agenda_report {
-    enum agenda_news news;
+struct unit_report {
+    enum unit_report_type news;
     mono_ms until;    /* a standby reports again before this time */
-    bool restarts;    /* AGENDA_UP: a unit restarts, or has since the last report */
-    bool is_paused;   /* AGENDA_UP: the gate is open, and the operator starts the units */
-    bool is_stuck;    /* AGENDA_UNFIT: a unit does not stop */
-    bool was_stopped; /* AGENDA_FAILED: a unit was stopped cleanly, as by systemctl stop */
+    bool restarts;    /* UNIT_REPORT_UP: a unit restarts, or has since the last report */
+    bool is_paused;   /* UNIT_REPORT_UP: the gate is open, and the operator starts the units */
+    bool is_stuck;    /* UNIT_REPORT_UNFIT: a unit does not stop */
+    bool was_stopped; /* UNIT_REPORT_FAILED: a unit was stopped cleanly, as by systemctl stop */
     char why[UNIT_WHY_SIZE];
-    struct cause cause; /* AGENDA_UP, AGENDA_FAILED: if a single unit is the reason */
+    struct cause cause; /* UNIT_REPORT_UP, UNIT_REPORT_FAILED: if a single unit is the reason */
 };
 
 enum chore_type {
@@ -73,37 +73,37 @@ enum chore_type {
     CHORE_TYPES,
 };
 
-enum { AGENDA_CHORES_MAX = 10 };
+enum { UNIT_ACTIONS_MAX = 10 };
 
-struct agenda_chores { /* the caller performs these in order, before the next step */
-    enum chore_type items[AGENDA_CHORES_MAX];
+struct unit_actions { /* the caller performs these in order, before the next step */
+    enum chore_type items[UNIT_ACTIONS_MAX];
     uint32_t count;
-    struct agenda_report report;
+    struct unit_report report;
     char warning[UNIT_WHY_SIZE];
 };
 
-enum agenda_event_type {
-    AGENDA_TIMER,    /* also when a control group fills or empties */
-    AGENDA_ORDERED,  /* a command from raftctl, with `is_paused` */
-    AGENDA_PAUSED,   /* `is_paused` has changed since AGENDA_START */
-    AGENDA_LOOKED,   /* a poll has ended; `text` is its output, even after a failure */
-    AGENDA_ACTED,    /* an action has ended; `text` is its output */
-    AGENDA_RELOADED, /* systemd has read its units again */
-    AGENDA_SEALED,   /* all gates were closed without a command. `text` may say why */
+enum unit_event_type {
+    UNIT_EVENT_TIMER,    /* also when a control group fills or empties */
+    UNIT_EVENT_COMMAND,  /* a command from raftctl, with `is_paused` */
+    UNIT_EVENT_PAUSED,   /* `is_paused` has changed since UNIT_COMMAND_START */
+    UNIT_EVENT_POLLED,   /* a poll has ended; `text` is its output, even after a failure */
+    UNIT_EVENT_ACTED,    /* an action has ended; `text` is its output */
+    UNIT_EVENT_RELOADED, /* systemd has read its units again */
+    UNIT_EVENT_SEALED,   /* all gates were closed without a command. `text` may say why */
 };
 
-struct agenda_event {
-    enum agenda_event_type type;
-    enum agenda_order order;
+struct unit_event {
+    enum unit_event_type type;
+    enum unit_machine_command order;
     bool is_paused;   /* the operator starts and stops the units */
     const char *text; /* borrowed */
     bool has_failed;
     bool has_changed; /* CHORE_WRITE_GATES: systemd has to read the gates again */
     bool is_foreign;  /* CHORE_WRITE_GATES has failed, because another lock has a unit */
-    const struct installation_sight *sight; /* if agenda_asks_for_sight(); otherwise NULL */
+    const struct installation_sight *sight; /* if unit_machine_needs_package_state(); otherwise NULL */
 };
 
-struct agenda_settings {
+struct unit_machine_settings {
     uint64_t grace_ms;
     uint64_t start_ms; /* 0 if a start has no limit */
     bool ends_users;   /* end the processes that keep a mount busy */
@@ -111,13 +111,13 @@ struct agenda_settings {
     struct team_overrides overrides;
 };
 
-enum agenda_phase { AGENDA_STANDS_BY, AGENDA_HOLDS, AGENDA_IS_STOPPING };
+enum unit_machine_phase { UNIT_PHASE_STANDBY, UNIT_PHASE_HOLDING, UNIT_PHASE_STOPPING };
 
-struct agenda { /* read-only outside this directory */
-    struct agenda_settings settings;
-    enum agenda_phase phase;
+struct unit_machine { /* read-only outside this directory */
+    struct unit_machine_settings settings;
+    enum unit_machine_phase phase;
     mono_ms began; /* when the phase began */
-    struct agenda_report last;
+    struct unit_report last;
 
     bool is_looking;
     bool is_fresh;             /* no unit got a command since the last successful poll began */
@@ -132,7 +132,7 @@ struct agenda { /* read-only outside this directory */
     bool needs_verdict; /* a standby has yet to evaluate that poll */
     struct installation installation;
 
-    struct agenda_survey { /* what is up to date for the current version of the unit group */
+    struct unit_discovery { /* what is up to date for the current version of the unit group */
         uint64_t sought, gated, reloaded; /* 1 + the version for which this step is done; or 0 */
         uint64_t listed;                  /* a hash of the listed control groups */
         uint32_t ordered;                 /* the number of named units whose order is known */
@@ -141,7 +141,7 @@ struct agenda { /* read-only outside this directory */
         char trouble[UNIT_WHY_SIZE]; /* why the gates could not be written */
     } survey;
 
-    struct agenda_hold {
+    struct unit_hold_state {
         bool has_reset, is_up, has_failed, is_paused;
         uint32_t attempts;  /* failed attempts of the current start */
         mono_ms attempt_at; /* these three are about the last attempt */
@@ -150,7 +150,7 @@ struct agenda { /* read-only outside this directory */
         char failure[UNIT_WHY_SIZE];
     } hold;
 
-    struct agenda_stop {
+    struct unit_stop_state {
         bool is_ordered; /* raftctl has asked for the stop, as opposed to a stop of stray units */
         bool is_sealed, is_stuck;
         bool is_judged; /* the round is evaluated, and the next poll begins another one */
@@ -167,36 +167,36 @@ struct agenda { /* read-only outside this directory */
 /* Initializes the units' state machine. `a` has to be all zeros, except for the named units in its
  * unit group. `has_leftovers` says that an earlier holder may have left units running, which are
  * then killed. */
-void agenda_init(struct agenda *a, const struct agenda_settings *settings, bool has_leftovers);
-void agenda_configure(struct agenda *a, const struct agenda_settings *settings); /* for a reload */
+void unit_machine_init(struct unit_machine *a, const struct unit_machine_settings *settings, bool has_leftovers);
+void unit_machine_configure(struct unit_machine *a, const struct unit_machine_settings *settings); /* for a reload */
 /* Handles one event, and overwrites `out` with the actions to perform. The caller first sets
  * `has_processes` of the guarded units. Before the caller sleeps, its last step has to be an
- * AGENDA_TIMER that returns no actions. */
-void agenda_step(struct agenda *a, mono_ms now, const struct agenda_event *in,
-                 struct agenda_chores *out);
-mono_ms agenda_due(const struct agenda *a, mono_ms now); /* when AGENDA_TIMER is needed */
+ * UNIT_EVENT_TIMER that returns no actions. */
+void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_event *in,
+                 struct unit_actions *out);
+mono_ms unit_machine_due(const struct unit_machine *a, mono_ms now); /* when UNIT_EVENT_TIMER is needed */
 
-static inline bool agenda_is_open(const struct agenda *a) /* true while AGENDA_SEALED may come */
+static inline bool unit_machine_is_gate_open(const struct unit_machine *a) /* true while UNIT_EVENT_SEALED may come */
 {
-    return a->phase == AGENDA_HOLDS && a->team.is_open;
+    return a->phase == UNIT_PHASE_HOLDING && a->team.is_open;
 }
 
 /* Returns true if an event of this type has to carry the current state of package installations.
  * Each fitness decision and each start follows such an event. A stop needs none, because it must
  * not wait for a disk. */
-static inline bool agenda_asks_for_sight(const struct agenda *a, enum agenda_event_type type)
+static inline bool unit_machine_needs_package_state(const struct unit_machine *a, enum unit_event_type type)
 {
-    return (type == AGENDA_LOOKED || type == AGENDA_ACTED) && a->phase != AGENDA_IS_STOPPING &&
+    return (type == UNIT_EVENT_POLLED || type == UNIT_EVENT_ACTED) && a->phase != UNIT_PHASE_STOPPING &&
            !a->settings.is_dry;
 }
 
-static inline bool agenda_knows_team(const struct agenda *a)
+static inline bool unit_machine_knows_group(const struct unit_machine *a)
 {
     return a->survey.sought == 1 + a->team.version;
 }
 
 /* How raftctl derives a standby's fitness from the unit manager's last report. */
-enum { AGENDA_FIRST_MS = 4000 }; /* for the first report */
-struct fitness agenda_fitness(const struct agenda_report *last, mono_ms now);
+enum { UNIT_FIRST_REPORT_MS = 4000 }; /* for the first report */
+struct fitness unit_report_fitness(const struct unit_report *last, mono_ms now);
 
 #endif

@@ -8,8 +8,8 @@ enum { ATTEMPTS_MAX = 5 };
 
 void hold_begin(const struct turn *x)
 {
-    turn_enter(x, AGENDA_HOLDS);
-    x->a->hold = (struct agenda_hold){.is_paused = x->in->is_paused};
+    turn_enter(x, UNIT_PHASE_HOLDING);
+    x->a->hold = (struct unit_hold_state){.is_paused = x->in->is_paused};
     x->t->is_open = false;
     TEAM_EACH (x->t, s) {
         s->is_started = s->has_run = s->is_owed = false;
@@ -20,19 +20,19 @@ void hold_begin(const struct turn *x)
  * the gate is already open, and jobs count as started. A failure from before the pause remains. */
 void hold_pause(const struct turn *x)
 {
-    struct agenda *a = x->a;
+    struct unit_machine *a = x->a;
 
-    if (a->phase != AGENDA_HOLDS || a->hold.has_failed) {
+    if (a->phase != UNIT_PHASE_HOLDING || a->hold.has_failed) {
         return;
     }
-    a->last = (struct agenda_report){.news = AGENDA_UNFIT};
+    a->last = (struct unit_report){.news = UNIT_REPORT_UNFIT};
     a->hold.is_paused = x->in->is_paused;
     if (a->hold.is_paused) {
         /* a failure that is not evaluated yet counts as part of the pause */
         a->hold.failure[0] = 0;
         return;
     }
-    a->hold = (struct agenda_hold){0};
+    a->hold = (struct unit_hold_state){0};
     a->began = x->now;
     TEAM_EACH (x->t, s) {
         s->is_started &= unit_is_job(&s->unit);
@@ -42,7 +42,7 @@ void hold_pause(const struct turn *x)
     turn_outdate(x);
 }
 
-#define FAIL(x, ...) ((x)->a->hold.has_failed = true, turn_report(x, AGENDA_FAILED, __VA_ARGS__))
+#define FAIL(x, ...) ((x)->a->hold.has_failed = true, turn_report(x, UNIT_REPORT_FAILED, __VA_ARGS__))
 
 /* ---- The start ---- */
 
@@ -92,7 +92,7 @@ static bool awaits_daemons(const struct team *t)
 /* Records the result of `systemctl start`. A failure is evaluated only after the next poll. */
 static void take_start(const struct turn *x)
 {
-    struct agenda_hold *h = &x->a->hold;
+    struct unit_hold_state *h = &x->a->hold;
     /* the start is not from before a pause */
     const bool is_awaited = h->has_reset && !h->is_paused;
 
@@ -113,7 +113,7 @@ static void take_start(const struct turn *x)
  * loses its connection to systemd, as in a daemon-reexec. The job then continues, or systemd has
  * never got it. In the second case the unit is inactive, as it is after a failed dependency. So
  * that start is repeated only once, and only if it took little time. */
-static bool may_still_start(const struct agenda_hold *h, const struct unit *u)
+static bool may_still_start(const struct unit_hold_state *h, const struct unit *u)
 {
     if (unit_has_failed(u) || unit_awaits_restart(u) || unit_is_stopping(u)) {
         return false;
@@ -125,7 +125,7 @@ static bool may_still_start(const struct agenda_hold *h, const struct unit *u)
  * companion may fail, as it may at a boot. */
 static void judge_failed_start(const struct turn *x)
 {
-    struct agenda_hold *h = &x->a->hold;
+    struct unit_hold_state *h = &x->a->hold;
 
     TEAM_EACH (x->t, s) {
         if (s->is_picked && !may_still_start(h, &s->unit)) {
@@ -168,7 +168,7 @@ static void reset_failed(const struct turn *x)
  * only after systemd has answered, because a systemd that hangs could not prove a stop. */
 static bool start_next(const struct turn *x)
 {
-    struct agenda *a = x->a;
+    struct unit_machine *a = x->a;
 
     survey_list_groups(x);
     if (a->action ||
@@ -209,7 +209,7 @@ static bool start_next(const struct turn *x)
 
 static void mind_start_time(const struct turn *x)
 {
-    const struct agenda *a = x->a;
+    const struct unit_machine *a = x->a;
     const uint64_t limit_ms = a->settings.start_ms;
     const struct slot *late = x->t->slots;
 
@@ -217,7 +217,7 @@ static void mind_start_time(const struct turn *x)
         late++;
     }
     if (!a->team.is_open && x->now >= a->began + turn_patience_ms(a)) {
-        (void)FAIL(x, "%s", a->silence[0] ? a->silence : AGENDA_NO_ANSWER);
+        (void)FAIL(x, "%s", a->silence[0] ? a->silence : UNIT_WHY_NO_ANSWER);
     } else if (!a->hold.is_up && !a->hold.is_paused && limit_ms && x->now >= a->began + limit_ms) {
         FAIL(x, "%s has not started within %s (see --check-start)", late->unit.id,
              human_duration_text(limit_ms).text)
@@ -319,18 +319,18 @@ static struct life_verdict judge(const struct turn *x)
 
 static void report(const struct turn *x, const struct life_verdict *v, bool is_started)
 {
-    struct agenda_hold *h = &x->a->hold;
+    struct unit_hold_state *h = &x->a->hold;
 
     if (v->news == LIFE_WAS_STOPPED) {
         installation_note_stop(&x->a->installation);
     }
     if (v->news > LIFE_AILS) {
-        struct agenda_report *failed = FAIL(x, "%s", v->why);
+        struct unit_report *failed = FAIL(x, "%s", v->why);
 
         failed->was_stopped = v->news == LIFE_WAS_STOPPED;
         failed->cause = v->cause;
     } else if (h->is_up || is_started) {
-        struct agenda_report *up = turn_report(x, AGENDA_UP, "%s", v->why);
+        struct unit_report *up = turn_report(x, UNIT_REPORT_UP, "%s", v->why);
 
         up->restarts = v->restarts && h->is_up;
         up->cause = v->cause;
@@ -348,7 +348,7 @@ static void report_in_pause(const struct turn *x)
     x->a->hold.is_up = true;
     const struct life_verdict verdict = judge(x);
 
-    turn_report(x, AGENDA_UP, "%s", verdict.why)->is_paused = true;
+    turn_report(x, UNIT_REPORT_UP, "%s", verdict.why)->is_paused = true;
 }
 
 /* Does a holder's work after each event: starts the units, and reports their status. A systemd that
@@ -356,7 +356,7 @@ static void report_in_pause(const struct turn *x)
  * could not be stopped. */
 void hold_work(const struct turn *x)
 {
-    struct agenda *a = x->a;
+    struct unit_machine *a = x->a;
 
     if (!a->hold.has_failed && a->hold.failure[0] && a->is_fresh) {
         judge_failed_start(x);

@@ -62,23 +62,23 @@ static void judge(const struct turn *x)
     char why[UNIT_WHY_SIZE];
 
     if (x->a->survey.trouble[0]) {
-        (void)turn_report(x, AGENDA_UNFIT, "%s", x->a->survey.trouble);
+        (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", x->a->survey.trouble);
         return;
     }
     if (installation_forbids(&x->a->installation, x->now, why)) {
-        (void)turn_report(x, AGENDA_UNFIT, "%s", why);
+        (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", why);
         return;
     }
     TEAM_EACH (x->t, s) {
         if (is_unfit(x, s, why)) {
-            (void)turn_report(x, AGENDA_UNFIT, "%s", why);
+            (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", why);
             return;
         }
     }
     TEAM_EACH (x->t, s) {
         s->was_gated = team_needs_gate(s);
     }
-    (void)turn_report(x, AGENDA_FIT, "%s", "");
+    (void)turn_report(x, UNIT_REPORT_FIT, "%s", "");
 }
 
 /* Does a standby's work after each event: maintains the gates, stops stray units, and reports the
@@ -86,16 +86,16 @@ static void judge(const struct turn *x)
  * unit manager hangs. */
 void standby_work(const struct turn *x)
 {
-    struct agenda *a = x->a;
+    struct unit_machine *a = x->a;
 
     if (a->has_news) { /* the last result stands until the discovery has ended */
-        (void)turn_report(x, a->last.news == AGENDA_FIT ? AGENDA_FIT : AGENDA_UNFIT, "%s",
+        (void)turn_report(x, a->last.news == UNIT_REPORT_FIT ? UNIT_REPORT_FIT : UNIT_REPORT_UNFIT, "%s",
                           a->last.why);
         a->survey.gated = 0; /* a gate may have been deleted */
         a->needs_verdict = true;
-    } else if (x->in->type == AGENDA_LOOKED && a->silence[0] &&
-               (a->last.news != AGENDA_FIT || x->now >= a->seen_at + turn_patience_ms(a))) {
-        (void)turn_report(x, AGENDA_UNFIT, "%s", a->silence);
+    } else if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] &&
+               (a->last.news != UNIT_REPORT_FIT || x->now >= a->seen_at + turn_patience_ms(a))) {
+        (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", a->silence);
     }
     if (a->is_fresh && !a->survey.is_foreign && stop_strays(x, true)) {
         return;

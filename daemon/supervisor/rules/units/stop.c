@@ -26,8 +26,8 @@ static void begin_round(const struct turn *x)
 
 void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered)
 {
-    turn_enter(x, AGENDA_IS_STOPPING);
-    x->a->stop = (struct agenda_stop){.is_ordered = is_ordered, .kill_at = kill_at};
+    turn_enter(x, UNIT_PHASE_STOPPING);
+    x->a->stop = (struct unit_stop_state){.is_ordered = is_ordered, .kill_at = kill_at};
     begin_round(x);
     turn_do(x, CHORE_CLOSE);
 }
@@ -61,14 +61,14 @@ static struct slot *find_left(const struct turn *x)
 
 /* ---- A round ---- */
 
-static void tell(const struct turn *x, enum agenda_news news, const char *id, const char *what)
+static void tell(const struct turn *x, enum unit_report_type news, const char *id, const char *what)
 {
     if (x->a->stop.is_ordered) {
         (void)turn_report(x, news, "%s%s", id, what);
     } else {
-        const char *rest = news == AGENDA_STOPS ? " is being stopped" : what;
+        const char *rest = news == UNIT_REPORT_STOPPING ? " is being stopped" : what;
 
-        turn_report(x, AGENDA_UNFIT, "%s%s", id, rest)->is_stuck = news == AGENDA_STUCK;
+        turn_report(x, UNIT_REPORT_UNFIT, "%s%s", id, rest)->is_stuck = news == UNIT_REPORT_STUCK;
     }
 }
 
@@ -110,7 +110,7 @@ static bool awaits_set_up(const struct turn *x)
 
 static bool spares_handlers(const struct turn *x)
 {
-    const struct agenda_stop *p = &x->a->stop;
+    const struct unit_stop_state *p = &x->a->stop;
 
     return p->is_ordered && x->now < p->kill_at && !p->is_sealed;
 }
@@ -139,7 +139,7 @@ static bool stop_next(const struct turn *x)
         order_pick_stop(x->t, spares_handlers(x) ? is_untold_work : is_untold);
 
     if (first && !x->a->stop.is_stuck) {
-        tell(x, AGENDA_STOPS, first->unit.id, " has not stopped");
+        tell(x, UNIT_REPORT_STOPPING, first->unit.id, " has not stopped");
     }
     if (first && first->is_handler && x->a->stop.handlers_at && !x->a->stop.resists_since) {
         TURN_WARN(x, "%s has not ended by itself, so it is stopped", first->unit.id);
@@ -173,7 +173,7 @@ void stop_take(const struct turn *x, enum chore_type action)
 
 static bool is_stuck(const struct turn *x)
 {
-    struct agenda_stop *p = &x->a->stop;
+    struct unit_stop_state *p = &x->a->stop;
 
     p->resists_since = p->resists_since ? p->resists_since : x->now;
     p->is_stuck =
@@ -183,7 +183,7 @@ static bool is_stuck(const struct turn *x)
 
 static void tell_stuck(const struct turn *x, const struct unit *u)
 {
-    const struct agenda_stop *p = &x->a->stop;
+    const struct unit_stop_state *p = &x->a->stop;
     char why[UNIT_WHY_SIZE];
 
     if (unit_has_failed_to_stop(u)) {
@@ -196,12 +196,12 @@ static void tell_stuck(const struct turn *x, const struct unit *u)
                    : u->job[0]      ? ", and has a job"
                                     : "");
     }
-    tell(x, AGENDA_STUCK, why, "");
+    tell(x, UNIT_REPORT_STUCK, why, "");
 }
 
 static void mind_users(const struct turn *x, const struct slot *mount)
 {
-    struct agenda_stop *p = &x->a->stop;
+    struct unit_stop_state *p = &x->a->stop;
 
     if (p->mount != mount) {
         p->mount = mount;
@@ -220,16 +220,16 @@ static void mind_users(const struct turn *x, const struct slot *mount)
 
 static void prove(const struct turn *x)
 {
-    struct agenda *a = x->a;
+    struct unit_machine *a = x->a;
 
     rd_assert(a->is_fresh && !find_left(x) && a->stop.is_sealed); /* U6 */
     turn_do(x, CHORE_FORGET);
     if (a->stop.is_ordered) {
-        (void)turn_report(x, AGENDA_DOWN, "%s", "");
+        (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
     }
     a->team.is_open = false;
     a->survey.listed = 0;
-    turn_enter(x, AGENDA_STANDS_BY);
+    turn_enter(x, UNIT_PHASE_STANDBY);
 }
 
 /* Closes all gates, and returns true if the stop can be proven without another poll. That is not so
@@ -256,7 +256,7 @@ static bool is_work(const struct team *t, const struct slot *s)
 
 static void judge(const struct turn *x)
 {
-    struct agenda_stop *p = &x->a->stop;
+    struct unit_stop_state *p = &x->a->stop;
     const struct slot *work = order_pick_stop(x->t, is_work);
 
     if (!work && !p->is_sealed) {
@@ -281,16 +281,16 @@ static void judge(const struct turn *x)
 
 void stop_work(const struct turn *x)
 {
-    struct agenda *a = x->a;
-    struct agenda_stop *p = &a->stop;
+    struct unit_machine *a = x->a;
+    struct unit_stop_state *p = &a->stop;
 
     survey_list_groups(x);
     if (x->now >= mono_later(p->kill_at, p->sweep_at)) {
         p->sweep_at = x->now + SWEEP_MS;
         turn_do(x, CHORE_KILL);
     }
-    if (x->in->type == AGENDA_LOOKED && a->silence[0] && is_stuck(x)) {
-        tell(x, AGENDA_STUCK, a->silence, "");
+    if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] && is_stuck(x)) {
+        tell(x, UNIT_REPORT_STUCK, a->silence, "");
     }
     if (p->is_judged && a->has_news) {
         begin_round(x);
@@ -306,9 +306,9 @@ void stop_work(const struct turn *x)
     }
 }
 
-mono_ms stop_due(const struct agenda *a, mono_ms now)
+mono_ms stop_due(const struct unit_machine *a, mono_ms now)
 {
-    const struct agenda_stop *p = &a->stop;
+    const struct unit_stop_state *p = &a->stop;
     mono_ms due = mono_later(p->kill_at, p->sweep_at);
 
     TEAM_EACH (&a->team, s) {

@@ -18,7 +18,7 @@ bool turn_has(const struct turn *x, enum chore_type type)
 
 void turn_do(const struct turn *x, enum chore_type type)
 {
-    rd_assert(x->out->count < AGENDA_CHORES_MAX && !turn_has(x, type));
+    rd_assert(x->out->count < UNIT_ACTIONS_MAX && !turn_has(x, type));
     x->out->items[x->out->count++] = type;
 }
 
@@ -27,7 +27,7 @@ void turn_act(const struct turn *x, enum chore_type type)
     const bool starts = type == CHORE_OPEN || type == CHORE_START || type == CHORE_LAUNCH;
 
     rd_assert(x->a->action == CHORE_NONE);
-    rd_assert(!starts || (x->a->phase == AGENDA_HOLDS && x->a->survey.listed)); /* U3, U5 */
+    rd_assert(!starts || (x->a->phase == UNIT_PHASE_HOLDING && x->a->survey.listed)); /* U3, U5 */
     x->a->action = type;
     turn_do(x, type);
 }
@@ -39,14 +39,14 @@ void turn_pick(const struct turn *x, const struct slot *only)
     }
 }
 
-uint64_t turn_patience_ms(const struct agenda *a)
+uint64_t turn_patience_ms(const struct unit_machine *a)
 {
     return max_u64(SILENCE_MS, 4 * a->look_ms[0]);
 }
 
 /* Returns the time in ms between two routine polls, which grows if systemd answers slowly. systemd
  * answers queries before it runs jobs, so many unit managers could keep it from its work. */
-uint64_t turn_pause_ms(const struct agenda *a)
+uint64_t turn_pause_ms(const struct unit_machine *a)
 {
     const uint64_t usual_ms = min_u64(a->look_ms[0], a->look_ms[1]);
 
@@ -55,7 +55,7 @@ uint64_t turn_pause_ms(const struct agenda *a)
 
 void turn_hurry(const struct turn *x)
 {
-    struct agenda *a = x->a;
+    struct unit_machine *a = x->a;
 
     a->look = (struct retry){.at = mono_earlier(a->look.at, a->asked_at + LOOK_MS_MIN)};
 }
@@ -67,7 +67,7 @@ void turn_outdate(const struct turn *x)
     x->a->asked_at = x->now;
 }
 
-void turn_enter(const struct turn *x, enum agenda_phase phase)
+void turn_enter(const struct turn *x, enum unit_machine_phase phase)
 {
     x->a->phase = phase;
     x->a->began = x->now;
@@ -86,15 +86,15 @@ void turn_explain(const struct turn *x, const char *verb, char why[UNIT_WHY_SIZE
                line);
 }
 
-struct agenda_report *turn_report(const struct turn *x, enum agenda_news news, const char *format,
+struct unit_report *turn_report(const struct turn *x, enum unit_report_type news, const char *format,
                                   ...)
 {
-    struct agenda_report *r = &x->out->report;
-    const struct agenda_report *last = &x->a->last;
-    const bool is_repeated = news == AGENDA_FIT || news == AGENDA_UNFIT || news == AGENDA_DOWN;
+    struct unit_report *r = &x->out->report;
+    const struct unit_report *last = &x->a->last;
+    const bool is_repeated = news == UNIT_REPORT_FIT || news == UNIT_REPORT_UNFIT || news == UNIT_REPORT_DOWN;
     va_list args;
 
-    *r = (struct agenda_report){.news = news,
+    *r = (struct unit_report){.news = news,
                                 .until = x->now + turn_pause_ms(x->a) + turn_patience_ms(x->a)};
     va_start(args, format);
     (void)vsnprintf(r->why, sizeof r->why, format, args);

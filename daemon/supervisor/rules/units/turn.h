@@ -18,22 +18,22 @@ enum {
     "%s has failed to stop. When its work is undone, run systemctl reset-failed %s"
 
 struct turn {
-    struct agenda *a;
+    struct unit_machine *a;
     struct team *t; /* the unit group of `a` */
     mono_ms now;
-    const struct agenda_event *in;
-    struct agenda_chores *out;
+    const struct unit_event *in;
+    struct unit_actions *out;
 };
 
 void turn_do(const struct turn *x, enum chore_type type);
 void turn_act(const struct turn *x, enum chore_type type);
 void turn_pick(const struct turn *x, const struct slot *only);
-void turn_enter(const struct turn *x, enum agenda_phase phase);
+void turn_enter(const struct turn *x, enum unit_machine_phase phase);
 /* Discards the result of the last poll of systemd, and schedules the next poll for when no action
  * runs. */
 void turn_outdate(const struct turn *x);
-uint64_t turn_patience_ms(const struct agenda *a); /* the timeout of one poll */
-uint64_t turn_pause_ms(const struct agenda *a);    /* between two polls, if nothing happens */
+uint64_t turn_patience_ms(const struct unit_machine *a); /* the timeout of one poll */
+uint64_t turn_pause_ms(const struct unit_machine *a);    /* between two polls, if nothing happens */
 void turn_hurry(const struct turn *x);             /* makes the next polls come quickly */
 /* Writes to `why` the reason why `systemctl VERB` has failed, from the output in the current
  * event. */
@@ -41,7 +41,7 @@ void turn_explain(const struct turn *x, const char *verb, char why[UNIT_WHY_SIZE
 
 /* Sets the step's report to raftctl, and returns it. It replaces an earlier report of this step. An
  * unchanged report is sent again only if it says fit, unfit or down. */
-struct agenda_report *turn_report(const struct turn *x, enum agenda_news news, const char *format,
+struct unit_report *turn_report(const struct turn *x, enum unit_report_type news, const char *format,
                                   ...) __attribute__((format(printf, 3, 4)));
 bool turn_has(const struct turn *x, enum chore_type type);
 #define TURN_WARN(x, ...) (STEP_PRINT((x)->out->warning, __VA_ARGS__), turn_do(x, CHORE_WARN))
@@ -62,7 +62,7 @@ void survey_renew(const struct turn *x, bool has_reloaded);
 void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered);
 void stop_take(const struct turn *x, enum chore_type action);
 void stop_work(const struct turn *x);
-mono_ms stop_due(const struct agenda *a, mono_ms now);
+mono_ms stop_due(const struct unit_machine *a, mono_ms now);
 
 void standby_work(const struct turn *x);
 

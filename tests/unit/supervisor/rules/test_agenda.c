@@ -49,22 +49,22 @@ static void take_words(const char *line, bool names_all)
     }
 }
 
-static struct agenda_event event_of(const char *line, const char *text)
+static struct unit_event event_of(const char *line, const char *text)
 {
     static const struct {
         const char *word;
-        struct agenda_event event;
+        struct unit_event event;
     } events[] = {
-        {"start", {.type = AGENDA_ORDERED, .order = AGENDA_START}},
-        {"stop", {.type = AGENDA_ORDERED, .order = AGENDA_STOP}},
-        {"kill", {.type = AGENDA_ORDERED, .order = AGENDA_KILL}},
-        {"pause", {.type = AGENDA_PAUSED, .is_paused = true}},
-        {"resume", {.type = AGENDA_PAUSED}},
-        {"start-paused", {.type = AGENDA_ORDERED, .order = AGENDA_START, .is_paused = true}},
-        {"done", {.type = AGENDA_ACTED}},
-        {"error", {.type = AGENDA_ACTED, .has_failed = true}},
-        {"reloaded", {.type = AGENDA_RELOADED}}};
-    struct agenda_event event = {.type = AGENDA_TIMER};
+        {"start", {.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_START}},
+        {"stop", {.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_STOP}},
+        {"kill", {.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_KILL}},
+        {"pause", {.type = UNIT_EVENT_PAUSED, .is_paused = true}},
+        {"resume", {.type = UNIT_EVENT_PAUSED}},
+        {"start-paused", {.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_START, .is_paused = true}},
+        {"done", {.type = UNIT_EVENT_ACTED}},
+        {"error", {.type = UNIT_EVENT_ACTED, .has_failed = true}},
+        {"reloaded", {.type = UNIT_EVENT_RELOADED}}};
+    struct unit_event event = {.type = UNIT_EVENT_TIMER};
 
     for (size_t i = 0; i < COUNT(events); i++) {
         event = has(line, events[i].word) ? events[i].event : event;
@@ -93,7 +93,7 @@ static void take_sight(const char *line)
 static void run_event(const char *line, const char *text, struct buf *right)
 {
     static const char *const verdicts[] = {"fit", "unknown", "unfit: "};
-    const struct agenda_event event = event_of(line, text);
+    const struct unit_event event = event_of(line, text);
     const mono_ms at = WORLD_EPOCH + strtoull(line, NULL, 10);
 
     w.told_at = at;
@@ -110,7 +110,7 @@ static void run_event(const char *line, const char *text, struct buf *right)
     buf_put_str(right, buf_str(&w.story));
     buf_done(&w.story);
     if (has(line, "fitness")) {
-        const struct fitness f = agenda_fitness(&w.report, w.now);
+        const struct fitness f = unit_report_fitness(&w.report, w.now);
 
         buf_printf(right, "%s[%s%s]", right->size ? ", " : " -> ", verdicts[f.verdict],
                    f.why ? f.why : "");
@@ -120,7 +120,7 @@ static void run_event(const char *line, const char *text, struct buf *right)
 static void run_line(const char *line, const char *text, struct buf *right)
 {
     if (has(line, "lock")) {
-        const struct agenda_settings settings = {.grace_ms = number(line, "grace=", 90000),
+        const struct unit_machine_settings settings = {.grace_ms = number(line, "grace=", 90000),
                                                  .start_ms = number(line, "check-start=", 0),
                                                  .ends_users = has(line, "force-unmount"),
                                                  .is_dry = has(line, "dry-run"),
@@ -169,7 +169,7 @@ static bool ends_with_a_named_unit(const struct model *m)
 /* U6 and U10. */
 static void check_report(void)
 {
-    if (w.report.news != AGENDA_DOWN) {
+    if (w.report.news != UNIT_REPORT_DOWN) {
         return;
     }
     assert_false(w.is_open || w.is_claimed);
@@ -186,7 +186,7 @@ static void make_units(void)
                                             "Triggers", "OnFailure", "After"};
     char word[64];
 
-    world_begin(&w, &(struct agenda_settings){.grace_ms = 3000}, prng_range(&prng, 0, 4) == 0);
+    world_begin(&w, &(struct unit_machine_settings){.grace_ms = 3000}, prng_range(&prng, 0, 4) == 0);
     for (size_t i = 0, named = 1 + prng_range(&prng, 0, 3); i < COUNT(names); i++) {
         (void)world_unit(&w, names[i]);
         world_set(&w, &w.units[i], prng_range(&prng, 0, 4) ? "-hidden" : "hidden");
@@ -209,17 +209,17 @@ static void disturb(bool *holds)
     static const char *const changes[] = {"runs",  "crashes", "fails", "ends",  "slow",
                                           "-slow", "busy",    "-busy", "leaves"};
     const uint64_t kind = prng_range(&prng, 0, 12);
-    struct agenda_event event = {.type = kind == 0 ? AGENDA_RELOADED : AGENDA_TIMER, .text = ""};
+    struct unit_event event = {.type = kind == 0 ? UNIT_EVENT_RELOADED : UNIT_EVENT_TIMER, .text = ""};
 
-    if (kind <= 3 && kind > 0 && (*holds || w.report.news == AGENDA_FIT)) {
-        event.type = AGENDA_ORDERED;
-        event.order = !*holds ? AGENDA_START : kind == 1 ? AGENDA_KILL : AGENDA_STOP;
+    if (kind <= 3 && kind > 0 && (*holds || w.report.news == UNIT_REPORT_FIT)) {
+        event.type = UNIT_EVENT_COMMAND;
+        event.order = !*holds ? UNIT_COMMAND_START : kind == 1 ? UNIT_COMMAND_KILL : UNIT_COMMAND_STOP;
         *holds = !*holds;
     } else if (kind == 4) {
         w.hangs = !w.hangs && prng_range(&prng, 0, 2);
         w.refuses = !w.refuses && prng_range(&prng, 0, 2);
     } else if (kind == 5 && w.agenda.action) {
-        event.type = AGENDA_ACTED;
+        event.type = UNIT_EVENT_ACTED;
         event.has_failed = w.agenda.action >= CHORE_START;
     } else {
         struct model *m = world_unit(&w, PICK(names));
@@ -242,12 +242,12 @@ static void check_the_end(void)
         world_set(&w, m, "-slow");
         world_set(&w, m, "-busy");
     }
-    world_tell(&w, &(struct agenda_event){.type = AGENDA_ORDERED, .order = AGENDA_STOP});
+    world_tell(&w, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_STOP});
     world_run_until(&w, w.now + 40000);
     buf_done(&w.story);
     world_run_until(&w, w.now + 35000);
     assert_string_equal(buf_str(&w.story), "");
-    assert_int_equal(w.agenda.phase, AGENDA_STANDS_BY);
+    assert_int_equal(w.agenda.phase, UNIT_PHASE_STANDBY);
     for (const struct model *m = w.units; m < w.units + w.count; m++) {
         assert_true(!ends_with_a_named_unit(m) || (m->loaded_gate && !m->has_processes));
     }

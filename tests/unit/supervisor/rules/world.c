@@ -196,7 +196,7 @@ static void say_picked(struct world *w, const char *verb)
     }
 }
 
-static void take_report(struct world *w, const struct agenda_report *r)
+static void take_report(struct world *w, const struct unit_report *r)
 {
     static const char *const words[] = {"FIT", "UNFIT", "UP", "FAILED", "STOPS", "STUCK", "DOWN"};
     const bool is_new = r->news != w->report.news || strcmp(r->why, w->report.why) != 0 ||
@@ -204,7 +204,7 @@ static void take_report(struct world *w, const struct agenda_report *r)
                         (r->restarts && !w->report.restarts && !r->why[0]);
 
     w->report = *r;
-    if (is_new && r->news != AGENDA_STOPS && (r->news != AGENDA_UNFIT || r->why[0])) {
+    if (is_new && r->news != UNIT_REPORT_STOPPING && (r->news != UNIT_REPORT_UNFIT || r->why[0])) {
         say(w, r->is_paused ? "PAUSED" : words[r->news]);
         buf_printf(&w->story, "%s%s%s%s%s%s", r->is_stuck ? " stuck" : "",
                    r->restarts ? " restarts" : "", r->was_stopped ? " stopped" : "",
@@ -248,7 +248,7 @@ static bool write_order(struct world *w, const struct slot *s)
     return true;
 }
 
-static void write_gates(struct world *w, struct agenda_event *out)
+static void write_gates(struct world *w, struct unit_event *out)
 {
     const struct team *t = &w->agenda.team;
 
@@ -261,7 +261,7 @@ static void write_gates(struct world *w, struct agenda_event *out)
                                                      : GATE_OF_COMPANION;
 
         m->needs = gate && s->is_picked ? s->needs : m->needs;
-        if (!gate == !m->gate || (gate ? !s->is_picked : !agenda_knows_team(&w->agenda))) {
+        if (!gate == !m->gate || (gate ? !s->is_picked : !unit_machine_knows_group(&w->agenda))) {
             continue;
         }
         m->gate = gate;
@@ -269,7 +269,7 @@ static void write_gates(struct world *w, struct agenda_event *out)
         say(w, !gate ? "free " : s->is_handler ? "gate the handler " : "gate ");
         buf_put_str(&w->story, m->name);
     }
-    for (uint32_t i = 0; !w->is_read_only && i < t->named && agenda_knows_team(&w->agenda); i++) {
+    for (uint32_t i = 0; !w->is_read_only && i < t->named && unit_machine_knows_group(&w->agenda); i++) {
         out->has_changed |= write_order(w, &t->slots[i]);
     }
 }
@@ -291,7 +291,7 @@ static void list_groups(struct world *w)
     }
 }
 
-static bool start_or_stop(struct world *w, enum chore_type chore, struct agenda_event *out)
+static bool start_or_stop(struct world *w, enum chore_type chore, struct unit_event *out)
 {
     bool ends = true;
 
@@ -325,7 +325,7 @@ static const struct model *first_picked(struct world *w)
     return world_unit(w, s->unit.id);
 }
 
-static bool act(struct world *w, enum chore_type chore, struct agenda_event *out, struct buf *text)
+static bool act(struct world *w, enum chore_type chore, struct unit_event *out, struct buf *text)
 {
     if (chore == CHORE_SEEK) {
         seek(w);
@@ -367,7 +367,7 @@ static void kill_processes(struct world *w, enum chore_type chore)
     }
 }
 
-static void do_chore(struct world *w, enum chore_type chore, const struct agenda_chores *all)
+static void do_chore(struct world *w, enum chore_type chore, const struct unit_actions *all)
 {
     static const char *const verbs[CHORE_TYPES] = {[CHORE_RESET] = "reset",
                                                    [CHORE_START] = "start",
@@ -402,16 +402,16 @@ static void do_chore(struct world *w, enum chore_type chore, const struct agenda
     }
 }
 
-static uint32_t step(struct world *w, const struct agenda_event *event)
+static uint32_t step(struct world *w, const struct unit_event *event)
 {
-    static struct agenda_chores chores;
-    struct agenda_event seen = *event;
+    static struct unit_actions chores;
+    struct unit_event seen = *event;
 
-    seen.sight = agenda_asks_for_sight(&w->agenda, event->type) ? &w->sight : NULL;
+    seen.sight = unit_machine_needs_package_state(&w->agenda, event->type) ? &w->sight : NULL;
     TEAM_EACH (&w->agenda.team, s) {
         s->unit.has_processes = s->is_guarded && world_unit(w, s->unit.id)->has_processes;
     }
-    agenda_step(&w->agenda, w->now, &seen, &chores);
+    unit_machine_step(&w->agenda, w->now, &seen, &chores);
     w->looks &= w->agenda.is_looking;
     w->acts &= w->agenda.action != CHORE_NONE;
     for (uint32_t i = 0; i < chores.count; i++) {
@@ -427,14 +427,14 @@ static bool take_turn(struct world *w)
         [CHORE_LIST_EARLIER] = true, [CHORE_RELOAD] = true, [CHORE_RESET] = true,
         [CHORE_START] = true,        [CHORE_LAUNCH] = true, [CHORE_STOP] = true};
     const enum chore_type action = w->agenda.action;
-    struct agenda_event event = {.type = AGENDA_TIMER, .text = ""};
+    struct unit_event event = {.type = UNIT_EVENT_TIMER, .text = ""};
     struct buf text = BUF_INIT;
 
-    if (agenda_is_open(&w->agenda) && !w->is_claimed && action != CHORE_OPEN) {
-        event.type = AGENDA_SEALED;
+    if (unit_machine_is_gate_open(&w->agenda) && !w->is_claimed && action != CHORE_OPEN) {
+        event.type = UNIT_EVENT_SEALED;
     } else if (w->acts && !(w->hangs && needs_systemd[action])) {
         w->acts = false;
-        event.type = act(w, action, &event, &text) ? AGENDA_ACTED : AGENDA_TIMER;
+        event.type = act(w, action, &event, &text) ? UNIT_EVENT_ACTED : UNIT_EVENT_TIMER;
     } else if (w->looks && !w->hangs) {
         TEAM_EACH (&w->agenda.team, s) {
             if (s->is_asked) {
@@ -442,13 +442,13 @@ static bool take_turn(struct world *w)
             }
         }
         w->looks = false;
-        event = (struct agenda_event){.type = AGENDA_LOOKED, .has_failed = w->refuses};
+        event = (struct unit_event){.type = UNIT_EVENT_POLLED, .has_failed = w->refuses};
         event.text = w->refuses ? "Failed to connect to bus" : buf_str(&text);
     }
-    const bool goes_on = step(w, &event) || event.type != AGENDA_TIMER;
+    const bool goes_on = step(w, &event) || event.type != UNIT_EVENT_TIMER;
     buf_done(&text);
-    if (event.type == AGENDA_ACTED && action == CHORE_RELOAD) {
-        (void)step(w, &(struct agenda_event){.type = AGENDA_RELOADED});
+    if (event.type == UNIT_EVENT_ACTED && action == CHORE_RELOAD) {
+        (void)step(w, &(struct unit_event){.type = UNIT_EVENT_RELOADED});
     }
     return goes_on;
 }
@@ -458,10 +458,10 @@ static void settle(struct world *w)
     for (uint32_t steps = 0; take_turn(w) || (w->looks && !w->hangs); steps++) {
         rd_assert(steps < STEPS_MAX);
     }
-    rd_assert(agenda_due(&w->agenda, w->now) > w->now);
+    rd_assert(unit_machine_due(&w->agenda, w->now) > w->now);
 }
 
-void world_tell(struct world *w, const struct agenda_event *event)
+void world_tell(struct world *w, const struct unit_event *event)
 {
     (void)step(w, event);
     settle(w);
@@ -469,20 +469,20 @@ void world_tell(struct world *w, const struct agenda_event *event)
 
 void world_run_until(struct world *w, mono_ms until)
 {
-    for (mono_ms due; (due = mono_later(agenda_due(&w->agenda, w->now), w->now)) < until;) {
+    for (mono_ms due; (due = mono_later(unit_machine_due(&w->agenda, w->now), w->now)) < until;) {
         w->now = due;
         settle(w);
     }
     w->now = until;
 }
 
-void world_begin(struct world *w, const struct agenda_settings *settings, bool has_leftovers)
+void world_begin(struct world *w, const struct unit_machine_settings *settings, bool has_leftovers)
 {
     buf_done(&w->story);
     memset(w, 0, offsetof(struct world, agenda.team.slots));
     memset(&w->now, 0, sizeof *w - offsetof(struct world, now));
     w->now = w->told_at = WORLD_EPOCH;
-    w->report = (struct agenda_report){.news = AGENDA_UNFIT, .until = w->now + AGENDA_FIRST_MS};
+    w->report = (struct unit_report){.news = UNIT_REPORT_UNFIT, .until = w->now + UNIT_FIRST_REPORT_MS};
     w->agenda.team.host = (struct unit_host){.lock = "m", .root = ""};
-    agenda_init(&w->agenda, settings, has_leftovers);
+    unit_machine_init(&w->agenda, settings, has_leftovers);
 }

@@ -17,7 +17,7 @@ struct model { /* of a unit */
 };
 
 struct world {
-    struct agenda agenda;
+    struct unit_machine agenda;
     mono_ms now;
     struct model units[WORLD_UNITS_MAX];
     uint32_t count, invocations;
@@ -26,13 +26,13 @@ struct world {
     bool is_read_only;        /* the place of the gates */
     bool looks, acts;         /* a command is under way */
     struct installation_sight sight;
-    struct agenda_report report;
+    struct unit_report report;
     struct buf story;        /* what is not routine */
     mono_ms told_at;         /* the last time in it */
     void (*on_report)(void); /* may be NULL */
 };
 
-void world_begin(struct world *w, const struct agenda_settings *settings, bool has_leftovers);
+void world_begin(struct world *w, const struct unit_machine_settings *settings, bool has_leftovers);
 struct model *world_unit(struct world *w, const char *name); /* an inactive one, if it is new */
 /* A property, a state such as `runs`, or a habit, which `-slow` ends. Commas separate a list. With
  * `tries`, something else than raftctl starts the unit. */
@@ -40,7 +40,7 @@ void world_set(struct world *w, struct model *m, const char *word);
 const char *world_get(const struct model *m, const char *name); /* "": it has no such property */
 bool world_is_at_rest(const struct model *m);
 
-void world_tell(struct world *w, const struct agenda_event *event);
+void world_tell(struct world *w, const struct unit_event *event);
 void world_run_until(struct world *w, mono_ms until);
 
 #endif
