@@ -34,17 +34,17 @@ static void poke(struct store_worker *w, bool news)
 
 /* Runs the upkeep callback, if there is one. The caller holds the mutex, which is released
  * meanwhile, as in run_job(). */
-static void run_chore(struct store_worker *w)
+static void run_upkeep(struct store_worker *w)
 {
     bool news = false;
 
-    if (!w->chore) {
+    if (!w->upkeep) {
         return;
     }
     (void)pthread_mutex_unlock(&w->mutex);
-    uint32_t chore_in_ms = w->chore(w->arg, &news);
+    uint32_t upkeep_in_ms = w->upkeep(w->arg, &news);
     (void)pthread_mutex_lock(&w->mutex);
-    w->chore_in_ms = chore_in_ms;
+    w->upkeep_in_ms = upkeep_in_ms;
     poke(w, news);
 }
 
@@ -82,10 +82,10 @@ static bool wait_for_wake(struct store_worker *w, uint32_t ms)
 static bool wait_for_job(struct store_worker *w)
 {
     while (w->phase != STORE_BUSY && !w->stopping) {
-        if (w->chore_in_ms == 0) {
+        if (w->upkeep_in_ms == 0) {
             (void)pthread_cond_wait(&w->wake, &w->mutex);
-        } else if (!wait_for_wake(w, w->chore_in_ms)) {
-            run_chore(w);
+        } else if (!wait_for_wake(w, w->upkeep_in_ms)) {
+            run_upkeep(w);
         }
     }
     return w->phase == STORE_BUSY;
@@ -98,10 +98,10 @@ static void *worker_main(void *arg)
     /* glibc reserves 64 MiB of address space at a thread's first allocation: now, not under load. */
     mem_free(mem_alloc(1));
     (void)pthread_mutex_lock(&w->mutex);
-    run_chore(w);
+    run_upkeep(w);
     while (wait_for_job(w)) {
         run_job(w);
-        run_chore(w);
+        run_upkeep(w);
     }
     w->ended = true;
     (void)pthread_cond_signal(&w->wake);
@@ -124,7 +124,7 @@ bool store_worker_pause(struct store_worker *w, uint32_t ms, bool news)
 /* ---- Loop thread ---- */
 
 int store_worker_init(struct store_worker *w, const char *name, const char *path, store_job *run,
-                      store_chore *chore, void *arg)
+                      store_upkeep *upkeep, void *arg)
 {
     pthread_condattr_t clock;
     int event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -135,7 +135,7 @@ int store_worker_init(struct store_worker *w, const char *name, const char *path
     *w = (struct store_worker){.name = name,
                                .path = path,
                                .run = run,
-                               .chore = chore,
+                               .upkeep = upkeep,
                                .arg = arg,
                                .event_fd = event_fd,
                                .phase = STORE_IDLE};

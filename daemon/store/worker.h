@@ -28,13 +28,13 @@ typedef int store_job(void *arg, const void *job);
 /* Does the upkeep, at the start and after the result of each job was reported, so that nothing
  * waits for it. Returns the milliseconds until it should run again if no job comes first, or 0 for
  * only after the next job. Sets `news` to wake the loop thread. */
-typedef uint32_t store_chore(void *arg, bool *news);
+typedef uint32_t store_upkeep(void *arg, bool *news);
 
 struct store_worker {
     const char *name; /* of the thread */
     const char *path; /* the environment it writes to, for messages */
     store_job *run;
-    store_chore *chore; /* NULL: none */
+    store_upkeep *upkeep; /* NULL: none */
     void *arg;
     int event_fd;
     bool started;
@@ -46,7 +46,7 @@ struct store_worker {
     bool ended;
     uint64_t signals; /* eventfd signals that were not read yet */
     bool poked;       /* the eventfd is readable because of the upkeep, and not of a result */
-    uint32_t chore_in_ms;
+    uint32_t upkeep_in_ms;
     enum store_phase phase;
     const void *job;
     uint64_t took_us;
@@ -54,7 +54,7 @@ struct store_worker {
 };
 
 int store_worker_init(struct store_worker *w, const char *name, const char *path, store_job *run,
-                      store_chore *chore, void *arg); /* returns 0 or -errno */
+                      store_upkeep *upkeep, void *arg); /* returns 0 or -errno */
 /* Waits for the running job, stops the thread and frees its resources. If the disk does not answer
  * for 5 s, the process logs an error and exits with status 81. */
 void store_worker_done(struct store_worker *w);

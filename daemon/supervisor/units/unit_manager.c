@@ -29,7 +29,7 @@ struct unit_manager {
     const char *dir;
     int socket; /* -1 in a dry run */
     bool has_ended;
-    struct unit_actions chores;
+    struct unit_actions actions;
     struct unit_manager_report report; /* the most recent report */
     char why[UNIT_WHY_SIZE];           /* the reason in that report, before explain_failure() */
     uint64_t opened_at_ms; /* when this process opened the gate, on the wall clock; or 0 */
@@ -100,24 +100,24 @@ static void finish(struct unit_manager *s, int code, const char *what)
     }
 }
 
-static void call_systemctl(struct unit_manager *s, enum chore_type chore)
+static void call_systemctl(struct unit_manager *s, enum unit_action action)
 {
-    systemctl_start(chore == CHORE_LOOK ? &s->look : &s->action, chore, &s->machine.team);
+    systemctl_start(action == UNIT_ACTION_POLL ? &s->look : &s->action, action, &s->machine.team);
 }
 
-static void seek(struct unit_manager *s, enum chore_type chore)
+static void seek(struct unit_manager *s, enum unit_action action)
 {
-    (void)chore;
+    (void)action;
     drop_in_seek(&s->machine.team);
     finish(s, 0, NULL);
 }
 
-static void write_gates(struct unit_manager *s, enum chore_type chore)
+static void write_gates(struct unit_manager *s, enum unit_action action)
 {
     static struct ctl_error e; /* too large for the stack */
     const int code = drop_in_write_gates(&s->machine, &e);
 
-    (void)chore;
+    (void)action;
     finish(s, 0, NULL);
     s->acted.has_changed = code > 0;
     s->acted.is_foreign = code == -EEXIST;
@@ -127,11 +127,11 @@ static void write_gates(struct unit_manager *s, enum chore_type chore)
 
 /* Writes the units' control groups to the guardian's list. If that fails, it closes all gates,
  * because the guardian could not enforce the deadline. */
-static void list_groups(struct unit_manager *s, enum chore_type chore)
+static void list_groups(struct unit_manager *s, enum unit_action action)
 {
     struct buf lines = BUF_INIT;
 
-    (void)chore;
+    (void)action;
     TEAM_EACH (&s->machine.team, slot) {
         for (uint32_t i = 0; slot->is_guarded && unit_is_killable(&slot->unit) && i < UNIT_GROUPS;
              i++) {
@@ -149,9 +149,9 @@ static void list_groups(struct unit_manager *s, enum chore_type chore)
     buf_done(&lines);
 }
 
-static void kill_picked(struct unit_manager *s, enum chore_type chore)
+static void kill_picked(struct unit_manager *s, enum unit_action action)
 {
-    (void)chore;
+    (void)action;
     TEAM_EACH (&s->machine.team, slot) {
         for (uint32_t i = 0; slot->is_picked && i < UNIT_GROUPS; i++) {
             if (unit_group(&slot->unit, i)[0]) {
@@ -161,18 +161,18 @@ static void kill_picked(struct unit_manager *s, enum chore_type chore)
     }
 }
 
-static void treat_users(struct unit_manager *s, enum chore_type chore)
+static void treat_users(struct unit_manager *s, enum unit_action action)
 {
-    static const int signals[CHORE_TYPES] = {[CHORE_END_USERS] = SIGTERM,
-                                             [CHORE_KILL_USERS] = SIGKILL};
+    static const int signals[UNIT_ACTION_TYPES] = {[UNIT_ACTION_END_USERS] = SIGTERM,
+                                             [UNIT_ACTION_KILL_USERS] = SIGKILL};
 
     TEAM_EACH (&s->machine.team, slot) {
         if (slot->is_picked) {
-            mount_users(slot->unit.where, signals[chore], &s->action.output);
+            mount_users(slot->unit.where, signals[action], &s->action.output);
         }
-        if (slot->is_picked && signals[chore] && s->action.output.size) {
+        if (slot->is_picked && signals[action] && s->action.output.size) {
             ctl_warn("lock", "%s is busy, so %s was sent to %s", slot->unit.id,
-                     chore == CHORE_END_USERS ? "SIGTERM" : "SIGKILL", buf_str(&s->action.output));
+                     action == UNIT_ACTION_END_USERS ? "SIGTERM" : "SIGKILL", buf_str(&s->action.output));
         }
     }
     finish(s, 0, NULL);
@@ -188,16 +188,16 @@ bool unit_manager_kill(const struct unit_manager_task *task)
     return may_run;
 }
 
-static void treat_gate(struct unit_manager *s, enum chore_type chore)
+static void treat_gate(struct unit_manager *s, enum unit_action action)
 {
-    if (chore == CHORE_OPEN) {
+    if (action == UNIT_ACTION_OPEN_GATES) {
         s->opened_at_ms = mono_wall_ms();
         finish(s, gate_open(s->dir), "open the gate");
-    } else if (chore == CHORE_CLOSE) {
+    } else if (action == UNIT_ACTION_CLOSE_GATES) {
         gate_close(s->dir);
-    } else if (chore == CHORE_SEAL) {
+    } else if (action == UNIT_ACTION_SEAL) {
         gate_seal(s->dir);
-    } else if (chore == CHORE_KILL) {
+    } else if (action == UNIT_ACTION_KILL) {
         (void)unit_manager_kill(&s->task);
     } else {
         healing_disarm(s->task.reset.healing);
@@ -246,14 +246,14 @@ static void explain_failure(const struct unit_manager *s, struct unit_report *r)
 
 /* Sends the state machine's report to raftctl. An unchanged report is skipped while earlier ones
  * are unread, so that they do not fill the socket of a frozen raftctl. */
-static void report(struct unit_manager *s, enum chore_type chore)
+static void report(struct unit_manager *s, enum unit_action action)
 {
-    const struct unit_report *next = &s->chores.report, *last = &s->report.status;
+    const struct unit_report *next = &s->actions.report, *last = &s->report.status;
     const bool is_repeated = s->report.number == s->task.last.number && next->news == last->news &&
                              next->is_paused == last->is_paused && strcmp(next->why, s->why) == 0;
     int unread = 0;
 
-    (void)chore;
+    (void)action;
     s->report.number = s->task.last.number;
     s->report.status = *next;
     memcpy(s->why, next->why, sizeof s->why);
@@ -264,53 +264,53 @@ static void report(struct unit_manager *s, enum chore_type chore)
     }
 }
 
-static void warn(struct unit_manager *s, enum chore_type chore)
+static void warn(struct unit_manager *s, enum unit_action action)
 {
-    (void)chore;
+    (void)action;
     if (s->task.warn) {
-        s->task.warn(s->task.arg, s->chores.warning);
+        s->task.warn(s->task.arg, s->actions.warning);
     } else {
-        ctl_warn("lock", "%s", s->chores.warning);
+        ctl_warn("lock", "%s", s->actions.warning);
     }
 }
 
-static void (*const doers[CHORE_TYPES])(struct unit_manager *,
-                                        enum chore_type) = {[CHORE_LOOK] = call_systemctl,
-                                                            [CHORE_SEEK] = seek,
-                                                            [CHORE_LIST_EARLIER] = call_systemctl,
-                                                            [CHORE_WRITE_GATES] = write_gates,
-                                                            [CHORE_RELOAD] = call_systemctl,
-                                                            [CHORE_LIST_GROUPS] = list_groups,
-                                                            [CHORE_OPEN] = treat_gate,
-                                                            [CHORE_RESET] = call_systemctl,
-                                                            [CHORE_START] = call_systemctl,
-                                                            [CHORE_LAUNCH] = call_systemctl,
-                                                            [CHORE_STOP] = call_systemctl,
-                                                            [CHORE_NAME_USERS] = treat_users,
-                                                            [CHORE_END_USERS] = treat_users,
-                                                            [CHORE_KILL_USERS] = treat_users,
-                                                            [CHORE_CLOSE] = treat_gate,
-                                                            [CHORE_SEAL] = treat_gate,
-                                                            [CHORE_KILL] = treat_gate,
-                                                            [CHORE_KILL_PICKED] = kill_picked,
-                                                            [CHORE_FORGET] = treat_gate,
-                                                            [CHORE_REPORT] = report,
-                                                            [CHORE_WARN] = warn};
+static void (*const doers[UNIT_ACTION_TYPES])(struct unit_manager *,
+                                        enum unit_action) = {[UNIT_ACTION_POLL] = call_systemctl,
+                                                            [UNIT_ACTION_FIND_COMPANIONS] = seek,
+                                                            [UNIT_ACTION_LIST_EARLIER] = call_systemctl,
+                                                            [UNIT_ACTION_WRITE_GATES] = write_gates,
+                                                            [UNIT_ACTION_RELOAD] = call_systemctl,
+                                                            [UNIT_ACTION_LIST_CGROUPS] = list_groups,
+                                                            [UNIT_ACTION_OPEN_GATES] = treat_gate,
+                                                            [UNIT_ACTION_RESET_FAILED] = call_systemctl,
+                                                            [UNIT_ACTION_START] = call_systemctl,
+                                                            [UNIT_ACTION_LAUNCH] = call_systemctl,
+                                                            [UNIT_ACTION_STOP] = call_systemctl,
+                                                            [UNIT_ACTION_NAME_USERS] = treat_users,
+                                                            [UNIT_ACTION_END_USERS] = treat_users,
+                                                            [UNIT_ACTION_KILL_USERS] = treat_users,
+                                                            [UNIT_ACTION_CLOSE_GATES] = treat_gate,
+                                                            [UNIT_ACTION_SEAL] = treat_gate,
+                                                            [UNIT_ACTION_KILL] = treat_gate,
+                                                            [UNIT_ACTION_KILL_PICKED] = kill_picked,
+                                                            [UNIT_ACTION_FORGET_CGROUPS] = treat_gate,
+                                                            [UNIT_ACTION_REPORT] = report,
+                                                            [UNIT_ACTION_WARN] = warn};
 
 static void tell(struct unit_manager *s, const struct unit_event *event)
 {
     watch_groups(s);
-    unit_machine_step(&s->machine, mono_now_ms(), event, &s->chores);
+    unit_machine_step(&s->machine, mono_now_ms(), event, &s->actions);
     if (!s->machine.is_looking) {
         systemctl_give_up(&s->look);
     }
-    for (uint32_t i = 0; i < s->chores.count; i++) {
-        const enum chore_type chore = s->chores.items[i];
+    for (uint32_t i = 0; i < s->actions.count; i++) {
+        const enum unit_action action = s->actions.items[i];
 
-        if (chore == s->machine.action) {
+        if (action == s->machine.action) {
             systemctl_give_up(&s->action);
         }
-        doers[chore](s, chore);
+        doers[action](s, action);
     }
     if (!s->machine.action) {
         systemctl_give_up(&s->action);
@@ -405,7 +405,7 @@ static void take_turn(struct unit_manager *s)
         event.sight = &sight;
     }
     tell(s, &event);
-    if (event.type == UNIT_EVENT_TIMER && !s->chores.count && !s->has_ended) {
+    if (event.type == UNIT_EVENT_TIMER && !s->actions.count && !s->has_ended) {
         doze(s);
     }
 }

@@ -42,8 +42,8 @@ static void on_order(const struct turn *x)
     } else if (x->t->is_open || !team_is_at_rest(x->t)) {
         stop_begin(x, order == UNIT_COMMAND_KILL ? 0 : UINT64_MAX, true);
     } else {
-        turn_do(x, CHORE_SEAL);
-        turn_do(x, CHORE_FORGET);
+        turn_do(x, UNIT_ACTION_SEAL);
+        turn_do(x, UNIT_ACTION_FORGET_CGROUPS);
         x->a->survey.listed = 0;
         (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
         turn_enter(x, UNIT_PHASE_STANDBY);
@@ -80,13 +80,13 @@ static void on_looked(const struct turn *x)
 
 static void on_acted(const struct turn *x)
 {
-    const enum chore_type action = x->a->action;
+    const enum unit_action action = x->a->action;
 
-    x->a->action = CHORE_NONE;
-    if (action == CHORE_NONE) { /* the action was abandoned */
+    x->a->action = UNIT_ACTION_NONE;
+    if (action == UNIT_ACTION_NONE) { /* the action was abandoned */
         return;
     }
-    if (action <= CHORE_RELOAD) {
+    if (action <= UNIT_ACTION_RELOAD) {
         survey_take(x, action);
     } else if (x->a->phase == UNIT_PHASE_HOLDING) {
         hold_take(x, action);
@@ -127,7 +127,7 @@ static mono_ms look_at(const struct unit_machine *a)
     if (a->is_looking) {
         return UINT64_MAX;
     }
-    if (a->action > CHORE_RELOAD) {
+    if (a->action > UNIT_ACTION_RELOAD) {
         return mono_later(a->look.at, a->asked_at + turn_pause_ms(a));
     }
     const bool goes_on = !a->silence[0] && a->is_fresh && a->rounds < ROUNDS_MAX;
@@ -158,7 +158,7 @@ static void look(const struct turn *x)
     }
     x->a->is_looking = true;
     x->a->asked_at = x->now;
-    turn_do(x, CHORE_LOOK);
+    turn_do(x, UNIT_ACTION_POLL);
 }
 
 void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_event *in,

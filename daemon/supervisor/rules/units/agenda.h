@@ -41,42 +41,42 @@ struct unit_report {
     struct cause cause; /* UNIT_REPORT_UP, UNIT_REPORT_FAILED: if a single unit is the reason */
 };
 
-enum chore_type {
-    CHORE_NONE,
-    CHORE_LOOK, /* polls the units with `is_asked` */
+enum unit_action {
+    UNIT_ACTION_NONE,
+    UNIT_ACTION_POLL, /* polls the units with `is_asked` */
 
     /* These actions have a result. Most apply to the units with `is_picked`. Those up to
-     * CHORE_RELOAD belong to the discovery of units */
-    CHORE_SEEK,         /* team_add() for units that may be companions, and are not loaded */
-    CHORE_LIST_EARLIER, /* lists the units that systemd orders before the picked one */
-    CHORE_WRITE_GATES,  /* when all companions are known, it also removes those of former ones */
-    CHORE_RELOAD,
+     * UNIT_ACTION_RELOAD belong to the discovery of units */
+    UNIT_ACTION_FIND_COMPANIONS,         /* team_add() for units that may be companions, and are not loaded */
+    UNIT_ACTION_LIST_EARLIER, /* lists the units that systemd orders before the picked one */
+    UNIT_ACTION_WRITE_GATES,  /* when all companions are known, it also removes those of former ones */
+    UNIT_ACTION_RELOAD,
 
-    CHORE_OPEN,
-    CHORE_RESET,
-    CHORE_START,
-    CHORE_LAUNCH, /* a start that is not awaited */
-    CHORE_STOP,
-    CHORE_NAME_USERS, /* lists the processes that use a mount */
-    CHORE_END_USERS,  /* sends them SIGTERM */
-    CHORE_KILL_USERS,
+    UNIT_ACTION_OPEN_GATES,
+    UNIT_ACTION_RESET_FAILED,
+    UNIT_ACTION_START,
+    UNIT_ACTION_LAUNCH, /* a start that is not awaited */
+    UNIT_ACTION_STOP,
+    UNIT_ACTION_NAME_USERS, /* lists the processes that use a mount */
+    UNIT_ACTION_END_USERS,  /* sends them SIGTERM */
+    UNIT_ACTION_KILL_USERS,
 
     /* These actions have no result */
-    CHORE_LIST_GROUPS, /* lists the control groups for the guardian. A failure closes all gates */
-    CHORE_CLOSE,       /* closes the gates, except those of handlers */
-    CHORE_SEAL,        /* closes all gates */
-    CHORE_KILL,        /* closes all gates, and kills all listed control groups */
-    CHORE_KILL_PICKED, /* kills the control groups of the picked units */
-    CHORE_FORGET,      /* clears the list of control groups */
-    CHORE_REPORT,
-    CHORE_WARN,
-    CHORE_TYPES,
+    UNIT_ACTION_LIST_CGROUPS, /* lists the control groups for the guardian. A failure closes all gates */
+    UNIT_ACTION_CLOSE_GATES,       /* closes the gates, except those of handlers */
+    UNIT_ACTION_SEAL,        /* closes all gates */
+    UNIT_ACTION_KILL,        /* closes all gates, and kills all listed control groups */
+    UNIT_ACTION_KILL_PICKED, /* kills the control groups of the picked units */
+    UNIT_ACTION_FORGET_CGROUPS,      /* clears the list of control groups */
+    UNIT_ACTION_REPORT,
+    UNIT_ACTION_WARN,
+    UNIT_ACTION_TYPES,
 };
 
 enum { UNIT_ACTIONS_MAX = 10 };
 
 struct unit_actions { /* the caller performs these in order, before the next step */
-    enum chore_type items[UNIT_ACTIONS_MAX];
+    enum unit_action items[UNIT_ACTIONS_MAX];
     uint32_t count;
     struct unit_report report;
     char warning[UNIT_WHY_SIZE];
@@ -98,8 +98,8 @@ struct unit_event {
     bool is_paused;   /* the operator starts and stops the units */
     const char *text; /* borrowed */
     bool has_failed;
-    bool has_changed; /* CHORE_WRITE_GATES: systemd has to read the gates again */
-    bool is_foreign;  /* CHORE_WRITE_GATES has failed, because another lock has a unit */
+    bool has_changed; /* UNIT_ACTION_WRITE_GATES: systemd has to read the gates again */
+    bool is_foreign;  /* UNIT_ACTION_WRITE_GATES has failed, because another lock has a unit */
     const struct installation_sight *sight; /* if unit_machine_needs_package_state(); otherwise NULL */
 };
 
@@ -128,7 +128,7 @@ struct unit_machine { /* read-only outside this directory */
     struct retry look;
     uint32_t rounds;             /* consecutive polls that have found new units */
     char silence[UNIT_WHY_SIZE]; /* why the last poll failed; "" if it succeeded */
-    enum chore_type action;
+    enum unit_action action;
     bool needs_verdict; /* a standby has yet to evaluate that poll */
     struct installation installation;
 

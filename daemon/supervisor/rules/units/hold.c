@@ -138,11 +138,11 @@ static void judge_failed_start(const struct turn *x)
     h->failure[0] = 0;
 }
 
-void hold_take(const struct turn *x, enum chore_type action)
+void hold_take(const struct turn *x, enum unit_action action)
 {
-    if (action == CHORE_START || action == CHORE_LAUNCH) {
+    if (action == UNIT_ACTION_START || action == UNIT_ACTION_LAUNCH) {
         take_start(x);
-    } else if (action != CHORE_RESET && x->in->has_failed) {
+    } else if (action != UNIT_ACTION_RESET_FAILED && x->in->has_failed) {
         (void)FAIL(x, "%s", x->in->text);
     }
 }
@@ -160,7 +160,7 @@ static void reset_failed(const struct turn *x)
     }
     x->a->hold.has_reset = true;
     if (has_any) {
-        turn_act(x, CHORE_RESET);
+        turn_act(x, UNIT_ACTION_RESET_FAILED);
     }
 }
 
@@ -180,7 +180,7 @@ static bool start_next(const struct turn *x)
     }
     if (!a->action && !a->team.is_open) {
         a->team.is_open = true;
-        turn_act(x, CHORE_OPEN);
+        turn_act(x, UNIT_ACTION_OPEN_GATES);
     }
     const struct slot *first =
         a->action || a->hold.is_paused ? NULL : order_pick_start(x->t, a->hold.is_up);
@@ -202,7 +202,7 @@ static bool start_next(const struct turn *x)
             s->runs = s->is_picked ? needs_runs(x->t, s) : s->runs;
         }
         a->hold.attempt_at = x->now;
-        turn_act(x, is_awaited ? CHORE_START : CHORE_LAUNCH);
+        turn_act(x, is_awaited ? UNIT_ACTION_START : UNIT_ACTION_LAUNCH);
     }
     return !a->action;
 }
@@ -279,7 +279,7 @@ static bool is_watched(const struct turn *x, const struct slot *s)
     }
     if (team_is_named(t, s)) { /* with RestartMode=direct, its start continues across a crash */
         return (s->is_started && !s->is_owed) || is_paused ||
-               (s->is_picked && x->a->action == CHORE_START && !s->may_run &&
+               (s->is_picked && x->a->action == UNIT_ACTION_START && !s->may_run &&
                 !unit_is_down(&s->unit));
     }
     return !s->is_owed && (is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s)));
@@ -334,8 +334,8 @@ static void report(const struct turn *x, const struct life_verdict *v, bool is_s
 
         up->restarts = v->restarts && h->is_up;
         up->cause = v->cause;
-        if (v->restarts && h->is_up && x->a->has_news && !turn_has(x, CHORE_REPORT)) {
-            turn_do(x, CHORE_REPORT);
+        if (v->restarts && h->is_up && x->a->has_news && !turn_has(x, UNIT_ACTION_REPORT)) {
+            turn_do(x, UNIT_ACTION_REPORT);
         }
         h->is_up = true;
     }
@@ -372,7 +372,7 @@ void hold_work(const struct turn *x)
     }
     const bool is_started = start_next(x);
     if (a->hold.is_paused) {
-        if (a->team.is_open && a->action != CHORE_OPEN) {
+        if (a->team.is_open && a->action != UNIT_ACTION_OPEN_GATES) {
             report_in_pause(x);
         }
     } else if (!a->hold.has_failed &&

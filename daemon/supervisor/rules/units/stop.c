@@ -29,7 +29,7 @@ void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered)
     turn_enter(x, UNIT_PHASE_STOPPING);
     x->a->stop = (struct unit_stop_state){.is_ordered = is_ordered, .kill_at = kill_at};
     begin_round(x);
-    turn_do(x, CHORE_CLOSE);
+    turn_do(x, UNIT_ACTION_CLOSE_GATES);
 }
 
 /* ---- What is left ---- */
@@ -86,9 +86,9 @@ static bool awaits_leftovers(const struct turn *x)
         kills |= s->is_picked;
         waits |= is_awaited;
     }
-    if (kills && (x->now >= x->a->stop.sweep_at || turn_has(x, CHORE_KILL))) {
+    if (kills && (x->now >= x->a->stop.sweep_at || turn_has(x, UNIT_ACTION_KILL))) {
         x->a->stop.sweep_at = x->now + SWEEP_MS;
-        turn_do(x, CHORE_KILL_PICKED);
+        turn_do(x, UNIT_ACTION_KILL_PICKED);
     }
     return waits;
 }
@@ -145,14 +145,14 @@ static bool stop_next(const struct turn *x)
         TURN_WARN(x, "%s has not ended by itself, so it is stopped", first->unit.id);
     }
     if (first) {
-        turn_act(x, CHORE_STOP);
+        turn_act(x, UNIT_ACTION_STOP);
     }
     return first;
 }
 
-void stop_take(const struct turn *x, enum chore_type action)
+void stop_take(const struct turn *x, enum unit_action action)
 {
-    if (action == CHORE_STOP) {
+    if (action == UNIT_ACTION_STOP) {
         const struct retry pace = x->a->look;
 
         TEAM_EACH (x->t, s) {
@@ -164,7 +164,7 @@ void stop_take(const struct turn *x, enum chore_type action)
     } else {
         STEP_PRINT(x->a->stop.users, "%s", x->in->text);
     }
-    if (action == CHORE_KILL_USERS && x->in->text[0] && !x->a->stop.is_stuck) {
+    if (action == UNIT_ACTION_KILL_USERS && x->in->text[0] && !x->a->stop.is_stuck) {
         turn_hurry(x);
     }
 }
@@ -212,9 +212,9 @@ static void mind_users(const struct turn *x, const struct slot *mount)
 
     turn_pick(x, mount);
     if (!x->a->settings.ends_users || (!kills && p->users[0])) {
-        turn_act(x, CHORE_NAME_USERS);
+        turn_act(x, UNIT_ACTION_NAME_USERS);
     } else {
-        turn_act(x, kills ? CHORE_KILL_USERS : CHORE_END_USERS);
+        turn_act(x, kills ? UNIT_ACTION_KILL_USERS : UNIT_ACTION_END_USERS);
     }
 }
 
@@ -223,7 +223,7 @@ static void prove(const struct turn *x)
     struct unit_machine *a = x->a;
 
     rd_assert(a->is_fresh && !find_left(x) && a->stop.is_sealed); /* U6 */
-    turn_do(x, CHORE_FORGET);
+    turn_do(x, UNIT_ACTION_FORGET_CGROUPS);
     if (a->stop.is_ordered) {
         (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
     }
@@ -242,7 +242,7 @@ static bool seal(const struct turn *x)
         has_handlers |= s->is_handler;
     }
     x->a->stop.is_sealed = true;
-    turn_do(x, CHORE_SEAL);
+    turn_do(x, UNIT_ACTION_SEAL);
     if (has_handlers) {
         turn_outdate(x);
     }
@@ -287,7 +287,7 @@ void stop_work(const struct turn *x)
     survey_list_groups(x);
     if (x->now >= mono_later(p->kill_at, p->sweep_at)) {
         p->sweep_at = x->now + SWEEP_MS;
-        turn_do(x, CHORE_KILL);
+        turn_do(x, UNIT_ACTION_KILL);
     }
     if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] && is_stuck(x)) {
         tell(x, UNIT_REPORT_STUCK, a->silence, "");

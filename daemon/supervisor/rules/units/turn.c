@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 
-bool turn_has(const struct turn *x, enum chore_type type)
+bool turn_has(const struct turn *x, enum unit_action type)
 {
     for (uint32_t i = 0; i < x->out->count; i++) {
         if (x->out->items[i] == type) {
@@ -16,17 +16,17 @@ bool turn_has(const struct turn *x, enum chore_type type)
     return false;
 }
 
-void turn_do(const struct turn *x, enum chore_type type)
+void turn_do(const struct turn *x, enum unit_action type)
 {
     rd_assert(x->out->count < UNIT_ACTIONS_MAX && !turn_has(x, type));
     x->out->items[x->out->count++] = type;
 }
 
-void turn_act(const struct turn *x, enum chore_type type)
+void turn_act(const struct turn *x, enum unit_action type)
 {
-    const bool starts = type == CHORE_OPEN || type == CHORE_START || type == CHORE_LAUNCH;
+    const bool starts = type == UNIT_ACTION_OPEN_GATES || type == UNIT_ACTION_START || type == UNIT_ACTION_LAUNCH;
 
-    rd_assert(x->a->action == CHORE_NONE);
+    rd_assert(x->a->action == UNIT_ACTION_NONE);
     rd_assert(!starts || (x->a->phase == UNIT_PHASE_HOLDING && x->a->survey.listed)); /* U3, U5 */
     x->a->action = type;
     turn_do(x, type);
@@ -71,7 +71,7 @@ void turn_enter(const struct turn *x, enum unit_machine_phase phase)
 {
     x->a->phase = phase;
     x->a->began = x->now;
-    x->a->action = CHORE_NONE;
+    x->a->action = UNIT_ACTION_NONE;
     turn_outdate(x);
 }
 
@@ -99,9 +99,9 @@ struct unit_report *turn_report(const struct turn *x, enum unit_report_type news
     va_start(args, format);
     (void)vsnprintf(r->why, sizeof r->why, format, args);
     va_end(args);
-    if (!turn_has(x, CHORE_REPORT) &&
+    if (!turn_has(x, UNIT_ACTION_REPORT) &&
         (is_repeated || news != last->news || strcmp(r->why, last->why) != 0)) {
-        turn_do(x, CHORE_REPORT);
+        turn_do(x, UNIT_ACTION_REPORT);
     }
     x->a->last = *r;
     return r;

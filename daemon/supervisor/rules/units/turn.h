@@ -25,8 +25,8 @@ struct turn {
     struct unit_actions *out;
 };
 
-void turn_do(const struct turn *x, enum chore_type type);
-void turn_act(const struct turn *x, enum chore_type type);
+void turn_do(const struct turn *x, enum unit_action type);
+void turn_act(const struct turn *x, enum unit_action type);
 void turn_pick(const struct turn *x, const struct slot *only);
 void turn_enter(const struct turn *x, enum unit_machine_phase phase);
 /* Discards the result of the last poll of systemd, and schedules the next poll for when no action
@@ -43,8 +43,8 @@ void turn_explain(const struct turn *x, const char *verb, char why[UNIT_WHY_SIZE
  * unchanged report is sent again only if it says fit, unfit or down. */
 struct unit_report *turn_report(const struct turn *x, enum unit_report_type news, const char *format,
                                   ...) __attribute__((format(printf, 3, 4)));
-bool turn_has(const struct turn *x, enum chore_type type);
-#define TURN_WARN(x, ...) (STEP_PRINT((x)->out->warning, __VA_ARGS__), turn_do(x, CHORE_WARN))
+bool turn_has(const struct turn *x, enum unit_action type);
+#define TURN_WARN(x, ...) (STEP_PRINT((x)->out->warning, __VA_ARGS__), turn_do(x, UNIT_ACTION_WARN))
 
 /* ---- survey.c. The first two return true if nothing is left to do, and may begin an action
  * ---- */
@@ -53,14 +53,14 @@ bool survey_seek(const struct turn *x); /* finds all companions */
 
 bool survey_tend(const struct turn *x); /* also writes their gates */
 void survey_list_groups(const struct turn *x);
-void survey_take(const struct turn *x, enum chore_type action);
+void survey_take(const struct turn *x, enum unit_action action);
 void survey_renew(const struct turn *x, bool has_reloaded);
 
 /* ---- The phases. Each handles the results of its actions, and does its work after each event
  * ---- */
 
 void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered);
-void stop_take(const struct turn *x, enum chore_type action);
+void stop_take(const struct turn *x, enum unit_action action);
 void stop_work(const struct turn *x);
 mono_ms stop_due(const struct unit_machine *a, mono_ms now);
 
@@ -69,7 +69,7 @@ void standby_work(const struct turn *x);
 bool hold_watches(const struct team *t, const struct slot *companion);
 void hold_begin(const struct turn *x);
 void hold_pause(const struct turn *x);
-void hold_take(const struct turn *x, enum chore_type action);
+void hold_take(const struct turn *x, enum unit_action action);
 void hold_work(const struct turn *x);
 
 #endif

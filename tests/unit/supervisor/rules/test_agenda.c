@@ -220,7 +220,7 @@ static void disturb(bool *holds)
         w.refuses = !w.refuses && prng_range(&prng, 0, 2);
     } else if (kind == 5 && w.agenda.action) {
         event.type = UNIT_EVENT_ACTED;
-        event.has_failed = w.agenda.action >= CHORE_START;
+        event.has_failed = w.agenda.action >= UNIT_ACTION_START;
     } else {
         struct model *m = world_unit(&w, PICK(names));
         const size_t change = prng_range(&prng, 0, COUNT(changes));

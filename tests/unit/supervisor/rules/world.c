@@ -291,7 +291,7 @@ static void list_groups(struct world *w)
     }
 }
 
-static bool start_or_stop(struct world *w, enum chore_type chore, struct unit_event *out)
+static bool start_or_stop(struct world *w, enum unit_action chore, struct unit_event *out)
 {
     bool ends = true;
 
@@ -299,11 +299,11 @@ static bool start_or_stop(struct world *w, enum chore_type chore, struct unit_ev
         struct model *m = s->is_picked ? world_unit(w, s->unit.id) : NULL;
         const bool is_slow = m && world_get(m, "slow")[0];
 
-        if (m && chore != CHORE_STOP && start(w, m)) {
-            ends &= !is_slow || chore == CHORE_LAUNCH;
-        } else if (m && chore == CHORE_STOP && world_get(m, "busy")[0]) {
+        if (m && chore != UNIT_ACTION_STOP && start(w, m)) {
+            ends &= !is_slow || chore == UNIT_ACTION_LAUNCH;
+        } else if (m && chore == UNIT_ACTION_STOP && world_get(m, "busy")[0]) {
             out->has_failed = true;
-        } else if (m && chore == CHORE_STOP && !unit_has_failed(&s->unit)) {
+        } else if (m && chore == UNIT_ACTION_STOP && !unit_has_failed(&s->unit)) {
             const bool had_processes = m->has_processes;
 
             world_set(w, m, is_slow ? "stops" : "ends");
@@ -325,28 +325,28 @@ static const struct model *first_picked(struct world *w)
     return world_unit(w, s->unit.id);
 }
 
-static bool act(struct world *w, enum chore_type chore, struct unit_event *out, struct buf *text)
+static bool act(struct world *w, enum unit_action chore, struct unit_event *out, struct buf *text)
 {
-    if (chore == CHORE_SEEK) {
+    if (chore == UNIT_ACTION_FIND_COMPANIONS) {
         seek(w);
-    } else if (chore == CHORE_WRITE_GATES) {
+    } else if (chore == UNIT_ACTION_WRITE_GATES) {
         write_gates(w, out);
 
-    } else if (chore == CHORE_OPEN) {
+    } else if (chore == UNIT_ACTION_OPEN_GATES) {
         w->is_open = w->is_claimed = true;
-    } else if (chore >= CHORE_NAME_USERS) {
+    } else if (chore >= UNIT_ACTION_NAME_USERS) {
         out->text = "process 7";
-    } else if (chore == CHORE_LIST_EARLIER) {
+    } else if (chore == UNIT_ACTION_LIST_EARLIER) {
         buf_printf(text, "%s\n%s\n", first_picked(w)->name, world_get(first_picked(w), "earlier"));
         for (char *comma; (comma = memchr(text->data, ',', text->size));) {
             *comma = '\n';
         }
         out->text = buf_str(text);
-    } else if (chore == CHORE_RELOAD) {
+    } else if (chore == UNIT_ACTION_RELOAD) {
         for (struct model *m = w->units; m < w->units + w->count; m++) {
             m->loaded_gate = m->gate;
         }
-    } else if (chore != CHORE_RESET) {
+    } else if (chore != UNIT_ACTION_RESET_FAILED) {
         return start_or_stop(w, chore, out);
     }
     return true;
@@ -354,12 +354,12 @@ static bool act(struct world *w, enum chore_type chore, struct unit_event *out, 
 
 /* ---- Steps ---- */
 
-static void kill_processes(struct world *w, enum chore_type chore)
+static void kill_processes(struct world *w, enum unit_action chore)
 {
     for (struct model *m = w->units; m < w->units + w->count; m++) {
         const struct slot *s = team_find(&w->agenda.team, m->name);
 
-        if (m->has_processes && (chore == CHORE_KILL ? m->is_listed : s && s->is_picked)) {
+        if (m->has_processes && (chore == UNIT_ACTION_KILL ? m->is_listed : s && s->is_picked)) {
             say(w, "kill ");
             buf_put_str(&w->story, m->name);
             m->has_processes = false;
@@ -367,37 +367,37 @@ static void kill_processes(struct world *w, enum chore_type chore)
     }
 }
 
-static void do_chore(struct world *w, enum chore_type chore, const struct unit_actions *all)
+static void do_chore(struct world *w, enum unit_action chore, const struct unit_actions *all)
 {
-    static const char *const verbs[CHORE_TYPES] = {[CHORE_RESET] = "reset",
-                                                   [CHORE_START] = "start",
-                                                   [CHORE_LAUNCH] = "launch",
-                                                   [CHORE_STOP] = "stop",
-                                                   [CHORE_END_USERS] = "end the users of",
-                                                   [CHORE_KILL_USERS] = "kill the users of"};
+    static const char *const verbs[UNIT_ACTION_TYPES] = {[UNIT_ACTION_RESET_FAILED] = "reset",
+                                                   [UNIT_ACTION_START] = "start",
+                                                   [UNIT_ACTION_LAUNCH] = "launch",
+                                                   [UNIT_ACTION_STOP] = "stop",
+                                                   [UNIT_ACTION_END_USERS] = "end the users of",
+                                                   [UNIT_ACTION_KILL_USERS] = "kill the users of"};
 
-    w->looks |= chore == CHORE_LOOK;
+    w->looks |= chore == UNIT_ACTION_POLL;
     w->acts |= chore == w->agenda.action;
     if (verbs[chore]) {
         say_picked(w, verbs[chore]);
-    } else if (chore == CHORE_OPEN || chore == CHORE_RELOAD) {
-        say(w, chore == CHORE_OPEN ? "open" : "reload");
-    } else if (chore == CHORE_LIST_GROUPS) {
+    } else if (chore == UNIT_ACTION_OPEN_GATES || chore == UNIT_ACTION_RELOAD) {
+        say(w, chore == UNIT_ACTION_OPEN_GATES ? "open" : "reload");
+    } else if (chore == UNIT_ACTION_LIST_CGROUPS) {
         list_groups(w);
-    } else if (chore == CHORE_REPORT) {
+    } else if (chore == UNIT_ACTION_REPORT) {
         take_report(w, &all->report);
-    } else if (chore == CHORE_WARN) {
+    } else if (chore == UNIT_ACTION_WARN) {
         say(w, "warning: ");
         buf_put_str(&w->story, all->warning);
-    } else if (chore == CHORE_KILL || chore == CHORE_KILL_PICKED) {
+    } else if (chore == UNIT_ACTION_KILL || chore == UNIT_ACTION_KILL_PICKED) {
         kill_processes(w, chore);
     }
-    if (chore >= CHORE_CLOSE && chore <= CHORE_KILL && w->is_open) {
+    if (chore >= UNIT_ACTION_CLOSE_GATES && chore <= UNIT_ACTION_KILL && w->is_open) {
         say(w, "close");
         w->is_open = false;
     }
-    w->is_claimed &= chore != CHORE_SEAL && chore != CHORE_KILL;
-    for (struct model *m = w->units; chore == CHORE_FORGET && m < w->units + w->count; m++) {
+    w->is_claimed &= chore != UNIT_ACTION_SEAL && chore != UNIT_ACTION_KILL;
+    for (struct model *m = w->units; chore == UNIT_ACTION_FORGET_CGROUPS && m < w->units + w->count; m++) {
         m->is_listed = false;
     }
 }
@@ -413,7 +413,7 @@ static uint32_t step(struct world *w, const struct unit_event *event)
     }
     unit_machine_step(&w->agenda, w->now, &seen, &chores);
     w->looks &= w->agenda.is_looking;
-    w->acts &= w->agenda.action != CHORE_NONE;
+    w->acts &= w->agenda.action != UNIT_ACTION_NONE;
     for (uint32_t i = 0; i < chores.count; i++) {
         do_chore(w, chores.items[i], &chores);
     }
@@ -423,14 +423,14 @@ static uint32_t step(struct world *w, const struct unit_event *event)
 /* False: the agenda waits. */
 static bool take_turn(struct world *w)
 {
-    static const bool needs_systemd[CHORE_TYPES] = {
-        [CHORE_LIST_EARLIER] = true, [CHORE_RELOAD] = true, [CHORE_RESET] = true,
-        [CHORE_START] = true,        [CHORE_LAUNCH] = true, [CHORE_STOP] = true};
-    const enum chore_type action = w->agenda.action;
+    static const bool needs_systemd[UNIT_ACTION_TYPES] = {
+        [UNIT_ACTION_LIST_EARLIER] = true, [UNIT_ACTION_RELOAD] = true, [UNIT_ACTION_RESET_FAILED] = true,
+        [UNIT_ACTION_START] = true,        [UNIT_ACTION_LAUNCH] = true, [UNIT_ACTION_STOP] = true};
+    const enum unit_action action = w->agenda.action;
     struct unit_event event = {.type = UNIT_EVENT_TIMER, .text = ""};
     struct buf text = BUF_INIT;
 
-    if (unit_machine_is_gate_open(&w->agenda) && !w->is_claimed && action != CHORE_OPEN) {
+    if (unit_machine_is_gate_open(&w->agenda) && !w->is_claimed && action != UNIT_ACTION_OPEN_GATES) {
         event.type = UNIT_EVENT_SEALED;
     } else if (w->acts && !(w->hangs && needs_systemd[action])) {
         w->acts = false;
@@ -447,7 +447,7 @@ static bool take_turn(struct world *w)
     }
     const bool goes_on = step(w, &event) || event.type != UNIT_EVENT_TIMER;
     buf_done(&text);
-    if (event.type == UNIT_EVENT_ACTED && action == CHORE_RELOAD) {
+    if (event.type == UNIT_EVENT_ACTED && action == UNIT_ACTION_RELOAD) {
         (void)step(w, &(struct unit_event){.type = UNIT_EVENT_RELOADED});
     }
     return goes_on;
