@@ -26,6 +26,6 @@ int drop_in_remove_gates(const char *lock, drop_in_goes_fn *goes, void *arg, str
 /* Searches the unit files for possible companions, and adds them to the unit group: each unit whose
  * file mentions a guarded unit, or that has a companion's gate. This is needed because systemd
  * knows the dependencies of a unit only while it is loaded. */
-void drop_in_seek(struct team *t);
+void drop_in_seek(struct unit_group *t);
 
 #endif

@@ -8,14 +8,14 @@
 #include "supervisor/units/gate.h"
 
 #define NAMED_EACH(t, bits, other)                                                                 \
-    TEAM_EACH (t, other)                                                                           \
-        if (team_is_named(t, other) && (bits) >> ((other) - (t)->slots) & 1U)
+    UNIT_GROUP_EACH (t, other)                                                                           \
+        if (unit_group_is_named(t, other) && (bits) >> ((other) - (t)->slots) & 1U)
 
 /* ---- Paths ---- */
 
 /* Returns the path of the file that exists while the unit is up. Backslashes become underscores,
  * because systemd interprets them in a command, but not in a condition. */
-static struct gate_path up_file_of(const struct team *t, const struct unit *u)
+static struct gate_path up_file_of(const struct unit_group *t, const struct unit *u)
 {
     struct gate_path path;
 
@@ -70,7 +70,7 @@ static bool may_hang(const struct unit *mount)
     return false;
 }
 
-static void put_conditions(const struct team *t, const struct slot *s, struct buf *out)
+static void put_conditions(const struct unit_group *t, const struct slot *s, struct buf *out)
 {
     NAMED_EACH (t, s->needs, other) {
         const struct unit *u = &other->unit;
@@ -86,7 +86,7 @@ static void put_conditions(const struct team *t, const struct slot *s, struct bu
 
 /* Appends the directives that stop the unit together with the storage below it (U17). PartOf= also
  * follows a restart, and StopPropagatedFrom= also follows umount(8). */
-static void put_stops(const struct team *t, const struct slot *s, struct buf *out)
+static void put_stops(const struct unit_group *t, const struct slot *s, struct buf *out)
 {
     NAMED_EACH (t, s->needs, other) {
         if (needs_rests_on(t, s, other)) {
@@ -97,7 +97,7 @@ static void put_stops(const struct team *t, const struct slot *s, struct buf *ou
 
 /* Appends ExecCondition= lines that repeat the gate's conditions, because systemd 257 does not test
  * a condition before an automatic restart, but runs ExecCondition=. */
-static void put_commands(const struct team *t, const struct slot *s, const char *file,
+static void put_commands(const struct unit_group *t, const struct slot *s, const char *file,
                          struct buf *out)
 {
     buf_printf(out, "ExecCondition=+test -e " GATE_RUNTIME "%s/%s", t->host.lock, file);
@@ -117,7 +117,7 @@ static void put_commands(const struct team *t, const struct slot *s, const char 
 
 /* Appends the commands with which a unit creates and removes its UNIT.up file. The unit does this
  * itself, so that the next unit can be started by hand at once. */
-static void put_up_file(const struct team *t, const struct slot *s, struct buf *out)
+static void put_up_file(const struct unit_group *t, const struct slot *s, struct buf *out)
 {
     const struct gate_path path = up_file_of(t, &s->unit);
 
@@ -127,19 +127,19 @@ static void put_up_file(const struct team *t, const struct slot *s, struct buf *
     }
 }
 
-void gate_text_put(const struct team *t, const struct slot *s, struct buf *out)
+void gate_text_put(const struct unit_group *t, const struct slot *s, struct buf *out)
 {
     const char *lock = t->host.lock, *file = s->is_handler ? "claimed" : "held";
     const bool has_up_file = !unit_is_mount(&s->unit) && needs_is_needed(t, s);
 
-    put_comment(lock, team_is_named(t, s), out);
+    put_comment(lock, unit_group_is_named(t, s), out);
     buf_printf(out, "[Unit]\nConditionPathExists=" GATE_RUNTIME "%s/%s\n", lock, file);
     put_conditions(t, s, out);
     put_stops(t, s, out);
     NAMED_EACH (t, s->after, other) {
         buf_printf(out, "After=%s\n", other->unit.id);
     }
-    if (t->precedes_lock && team_is_named(t, s)) {
+    if (t->precedes_lock && unit_group_is_named(t, s)) {
         buf_printf(out, "Before=raftd-lock@%s.service\n", lock);
     }
     if (unit_is(&s->unit, ".service")) {

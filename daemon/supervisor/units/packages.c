@@ -177,16 +177,16 @@ static void read_scripts(const struct packages *p, const struct package *package
 /* Returns true if the package provides or controls a guarded service. Of the companions, only
  * daemons count, so that systemd-fsck@ does not make systemd a package of the units. */
 static bool is_of_units(const struct packages *p, const struct package *package,
-                        const struct team *t)
+                        const struct unit_group *t)
 {
     struct buf scripts = BUF_INIT;
     bool is = false;
 
     read_scripts(p, package, &scripts);
-    TEAM_EACH (t, s) {
+    UNIT_GROUP_EACH (t, s) {
         const struct unit *u = &s->unit;
 
-        if (s->is_guarded && (team_is_named(t, s) ? unit_is(u, ".service") : unit_is_daemon(u))) {
+        if (s->is_guarded && (unit_group_is_named(t, s) ? unit_is(u, ".service") : unit_is_daemon(u))) {
             is |= begins_alike(package->name, u->id) || script_handles(buf_str(&scripts), u->id);
         }
     }
@@ -210,7 +210,7 @@ static enum installation_kind kind_of(const struct package *package, bool is_of_
     return strcmp(package->state, "unpacked") == 0 ? INSTALLATION_UNPACKED : INSTALLATION_BROKEN;
 }
 
-static struct installation_sight read_dpkg(const struct packages *p, const struct team *t,
+static struct installation_sight read_dpkg(const struct packages *p, const struct unit_group *t,
                                            bool runs)
 {
     struct installation_sight sight = {.manager = "dpkg"};
@@ -233,7 +233,7 @@ static struct installation_sight read_dpkg(const struct packages *p, const struc
 /* Updates the cached state of dpkg if its files or locks have changed. apt holds lock-frontend
  * between its runs of dpkg, but also at a prompt. Two changes in quick succession may have the same
  * timestamp, so a recent one is read again. */
-static void look_at_dpkg(struct packages *p, const struct team *t)
+static void look_at_dpkg(struct packages *p, const struct unit_group *t)
 {
     const bool runs = is_locked(p, DPKG "lock-frontend") || is_locked(p, DPKG "lock");
     const struct timespec times[] = {changed_at(p, DPKG "status"), changed_at(p, DPKG "updates")};
@@ -248,7 +248,7 @@ static void look_at_dpkg(struct packages *p, const struct team *t)
 /* Returns what dpkg, rpm or pacman is installing now. dnf and zypper hold rpm's lock only during a
  * transaction. pacman's lock is the existence of a file, which survives a crash, so only a recent
  * one counts. */
-struct installation_sight packages_look(struct packages *p, const struct team *t)
+struct installation_sight packages_look(struct packages *p, const struct unit_group *t)
 {
     struct installation_sight other = {.kind = INSTALLATION_OF_UNKNOWN};
 

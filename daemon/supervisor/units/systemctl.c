@@ -14,7 +14,7 @@ static const char *const commands[UNIT_ACTION_TYPES][WORDS_MAX + 1] = {
 
 /* Fills `words` with the command line of systemctl for an action. One of the words points into
  * `properties`. */
-static void list_words(enum unit_action action, const struct team *t, struct buf *properties,
+static void list_words(enum unit_action action, const struct unit_group *t, struct buf *properties,
                        const char **words)
 {
     *words++ = "systemctl";
@@ -28,7 +28,7 @@ static void list_words(enum unit_action action, const struct team *t, struct buf
         *words++ = buf_str(properties);
     }
     *words++ = "--";
-    TEAM_EACH (t, s) {
+    UNIT_GROUP_EACH (t, s) {
         if (action == UNIT_ACTION_POLL ? s->is_asked : s->is_picked && action != UNIT_ACTION_RELOAD) {
             *words++ = action == UNIT_ACTION_POLL ? s->name : s->unit.id;
         }
@@ -36,9 +36,9 @@ static void list_words(enum unit_action action, const struct team *t, struct buf
     *words = NULL;
 }
 
-void systemctl_start(struct systemctl *c, enum unit_action action, const struct team *t)
+void systemctl_start(struct systemctl *c, enum unit_action action, const struct unit_group *t)
 {
-    const char *words[WORDS_MAX + TEAM_MAX + 4];
+    const char *words[WORDS_MAX + UNIT_GROUP_MAX + 4];
     struct buf properties = BUF_INIT;
 
     systemctl_give_up(c);

@@ -13,7 +13,7 @@ struct systemctl {
 
 /* Starts the systemctl command for an action, on the units that are flagged for it in the unit
  * group. A command that still runs is cancelled. */
-void systemctl_start(struct systemctl *c, enum unit_action action, const struct team *t);
+void systemctl_start(struct systemctl *c, enum unit_action action, const struct unit_group *t);
 bool systemctl_has_ended(struct systemctl *c); /* never blocks; true only once */
 void systemctl_give_up(struct systemctl *c);
 

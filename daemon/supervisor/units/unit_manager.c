@@ -39,7 +39,7 @@ struct unit_manager {
     struct timespec loaded_at;
     struct packages packages;
     char root[UNIT_PATH_SIZE];
-    struct pollfd polled[SOURCES + UNIT_GROUPS * TEAM_MAX];
+    struct pollfd polled[SOURCES + UNIT_GROUPS * UNIT_GROUP_MAX];
     nfds_t polled_count;
     struct unit_machine machine;
 };
@@ -49,7 +49,7 @@ struct unit_manager {
 /* Returns the path of one of the unit's control groups, or "" if there is none. */
 static struct gate_path group_of(const struct unit *u, uint32_t number)
 {
-    const char *group = unit_group(u, number);
+    const char *group = unit_cgroup(u, number);
 
     return group[0] ? gate_path_of(GATE_CGROUPS, group + 1) : (struct gate_path){""};
 }
@@ -79,7 +79,7 @@ static void forget_groups(struct unit_manager *s)
 static void watch_groups(struct unit_manager *s)
 {
     forget_groups(s);
-    TEAM_EACH (&s->machine.team, slot) {
+    UNIT_GROUP_EACH (&s->machine.group, slot) {
         slot->unit.has_processes = false;
         for (uint32_t i = 0; slot->is_guarded && i < UNIT_GROUPS; i++) {
             const struct gate_path group = group_of(&slot->unit, i);
@@ -102,13 +102,13 @@ static void finish(struct unit_manager *s, int code, const char *what)
 
 static void call_systemctl(struct unit_manager *s, enum unit_action action)
 {
-    systemctl_start(action == UNIT_ACTION_POLL ? &s->look : &s->action, action, &s->machine.team);
+    systemctl_start(action == UNIT_ACTION_POLL ? &s->look : &s->action, action, &s->machine.group);
 }
 
 static void seek(struct unit_manager *s, enum unit_action action)
 {
     (void)action;
-    drop_in_seek(&s->machine.team);
+    drop_in_seek(&s->machine.group);
     finish(s, 0, NULL);
 }
 
@@ -132,7 +132,7 @@ static void list_groups(struct unit_manager *s, enum unit_action action)
     struct buf lines = BUF_INIT;
 
     (void)action;
-    TEAM_EACH (&s->machine.team, slot) {
+    UNIT_GROUP_EACH (&s->machine.group, slot) {
         for (uint32_t i = 0; slot->is_guarded && unit_is_killable(&slot->unit) && i < UNIT_GROUPS;
              i++) {
             const struct gate_path group = group_of(&slot->unit, i);
@@ -152,9 +152,9 @@ static void list_groups(struct unit_manager *s, enum unit_action action)
 static void kill_picked(struct unit_manager *s, enum unit_action action)
 {
     (void)action;
-    TEAM_EACH (&s->machine.team, slot) {
+    UNIT_GROUP_EACH (&s->machine.group, slot) {
         for (uint32_t i = 0; slot->is_picked && i < UNIT_GROUPS; i++) {
-            if (unit_group(&slot->unit, i)[0]) {
+            if (unit_cgroup(&slot->unit, i)[0]) {
                 gate_kill_group(group_of(&slot->unit, i).text);
             }
         }
@@ -166,7 +166,7 @@ static void treat_users(struct unit_manager *s, enum unit_action action)
     static const int signals[UNIT_ACTION_TYPES] = {[UNIT_ACTION_END_USERS] = SIGTERM,
                                              [UNIT_ACTION_KILL_USERS] = SIGKILL};
 
-    TEAM_EACH (&s->machine.team, slot) {
+    UNIT_GROUP_EACH (&s->machine.group, slot) {
         if (slot->is_picked) {
             mount_users(slot->unit.where, signals[action], &s->action.output);
         }
@@ -210,14 +210,14 @@ static int by_name(const void *a, const void *b)
     return strverscmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static void list_units(const struct team *t, struct unit_manager_units *out)
+static void list_units(const struct unit_group *t, struct unit_manager_units *out)
 {
-    const char *names[TEAM_MAX];
+    const char *names[UNIT_GROUP_MAX];
     size_t count = 0, used = 0;
 
     *out = (struct unit_manager_units){0};
-    TEAM_EACH (t, slot) {
-        if (team_is_named(t, slot) || team_needs_gate(slot)) {
+    UNIT_GROUP_EACH (t, slot) {
+        if (unit_group_is_named(t, slot) || unit_slot_needs_gate(slot)) {
             names[count++] = slot->is_read ? slot->unit.id : slot->name;
         }
     }
@@ -237,7 +237,7 @@ static void explain_failure(const struct unit_manager *s, struct unit_report *r)
     if (r->news != UNIT_REPORT_FAILED || r->cause.code != CAUSE_UNIT_FAILED || r->cause.value) {
         return;
     }
-    TEAM_EACH (&s->machine.team, slot) {
+    UNIT_GROUP_EACH (&s->machine.group, slot) {
         if (strcmp(slot->unit.id, r->cause.unit) == 0 && unit_is_at_rest(&slot->unit)) {
             journal_quote(slot->unit.id, s->opened_at_ms, r->why, sizeof r->why);
         }
@@ -258,7 +258,7 @@ static void report(struct unit_manager *s, enum unit_action action)
     s->report.status = *next;
     memcpy(s->why, next->why, sizeof s->why);
     explain_failure(s, &s->report.status);
-    list_units(&s->machine.team, &s->report.units);
+    list_units(&s->machine.group, &s->report.units);
     if (!is_repeated || (ioctl(s->socket, SIOCOUTQ, &unread) == 0 && !unread)) {
         (void)send(s->socket, &s->report, sizeof s->report, MSG_NOSIGNAL);
     }
@@ -401,7 +401,7 @@ static void take_turn(struct unit_manager *s)
     struct installation_sight sight;
 
     if (unit_machine_needs_package_state(&s->machine, event.type)) {
-        sight = packages_look(&s->packages, &s->machine.team);
+        sight = packages_look(&s->packages, &s->machine.group);
         event.sight = &sight;
     }
     tell(s, &event);
@@ -438,9 +438,9 @@ static struct unit_manager *new_manager(const struct unit_manager_task *task, in
     s->polled_count = SOURCES;
     find_root(s);
     (void)has_reloaded(s);
-    s->machine.team.host = (struct unit_host){.lock = task->lock, .root = s->root};
+    s->machine.group.host = (struct unit_host){.lock = task->lock, .root = s->root};
     for (uint32_t i = 0; i < task->names->count; i++) {
-        team_name(&s->machine.team, task->names->text[i]);
+        unit_group_add_named(&s->machine.group, task->names->text[i]);
     }
     unit_machine_init(&s->machine, &task->settings, has_leftovers);
     return s;
@@ -466,7 +466,7 @@ uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
                           struct unit_manager_report *out)
 {
     struct unit_manager *s = new_manager(task, -1, false);
-    const struct team *t = &s->machine.team;
+    const struct unit_group *t = &s->machine.group;
     uint32_t refused = 0;
 
     s->report.status = (struct unit_report){.news = UNIT_REPORT_UNFIT};
@@ -477,7 +477,7 @@ uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
     *out = s->report;
     for (uint32_t i = t->named; i-- > 0;) {
         refused =
-            t->slots[i].is_read && team_refuses(t, &t->slots[i], out->status.why) ? i + 1 : refused;
+            t->slots[i].is_read && unit_group_find_refusal(t, &t->slots[i], out->status.why) ? i + 1 : refused;
     }
     systemctl_give_up(&s->look);
     systemctl_give_up(&s->action);

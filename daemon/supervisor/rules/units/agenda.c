@@ -17,7 +17,7 @@ void unit_machine_init(struct unit_machine *a, const struct unit_machine_setting
 {
     a->settings = *settings;
     a->last.news = UNIT_REPORT_UNFIT;
-    a->team.is_open = has_leftovers;
+    a->group.is_open = has_leftovers;
     /* U8: leftovers are killed at once */
     a->phase = has_leftovers ? UNIT_PHASE_STOPPING : UNIT_PHASE_STANDBY;
 }
@@ -39,7 +39,7 @@ static void on_order(const struct turn *x)
     x->a->last = (struct unit_report){.news = UNIT_REPORT_UNFIT};
     if (order == UNIT_COMMAND_START) {
         hold_begin(x);
-    } else if (x->t->is_open || !team_is_at_rest(x->t)) {
+    } else if (x->t->is_open || !unit_group_is_at_rest(x->t)) {
         stop_begin(x, order == UNIT_COMMAND_KILL ? 0 : UINT64_MAX, true);
     } else {
         turn_do(x, UNIT_ACTION_SEAL);
@@ -57,7 +57,7 @@ static void on_looked(const struct turn *x)
     if (!a->is_looking) {
         return;
     }
-    const struct slot *missing = x->in->has_failed ? NULL : team_read(x->t, x->in->text);
+    const struct slot *missing = x->in->has_failed ? NULL : unit_group_read(x->t, x->in->text);
     a->is_looking = false;
     a->silence[0] = 0;
     if (!x->in->has_failed) {
@@ -74,7 +74,7 @@ static void on_looked(const struct turn *x)
     } else {
         a->has_read = true;
         a->seen_at = a->asked_at;
-        a->rounds = team_is_complete(x->t) ? 0 : a->rounds + 1;
+        a->rounds = unit_group_is_complete(x->t) ? 0 : a->rounds + 1;
     }
 }
 
@@ -131,7 +131,7 @@ static mono_ms look_at(const struct unit_machine *a)
         return mono_later(a->look.at, a->asked_at + turn_pause_ms(a));
     }
     const bool goes_on = !a->silence[0] && a->is_fresh && a->rounds < ROUNDS_MAX;
-    return goes_on && !team_is_complete(&a->team) ? 0 : a->look.at;
+    return goes_on && !unit_group_is_complete(&a->group) ? 0 : a->look.at;
 }
 
 /* Returns true if the next poll has to include this guarded unit. A query about a unit that is not
@@ -145,7 +145,7 @@ static bool matters(const struct unit_machine *a, const struct slot *s)
     const bool shows_in_its_group = unit_is_daemon(&s->unit) || unit_is_job(&s->unit);
     const bool may_be_skipped = s->has_run && s->needs && !s->unit.has_processes;
     return s->has_stirred || (a->phase == UNIT_PHASE_HOLDING &&
-                              (!shows_in_its_group || may_be_skipped || hold_watches(&a->team, s)));
+                              (!shows_in_its_group || may_be_skipped || hold_watches(&a->group, s)));
 }
 
 static void look(const struct turn *x)
@@ -153,8 +153,8 @@ static void look(const struct turn *x)
     if (x->now < look_at(x->a)) {
         return;
     }
-    TEAM_EACH (x->t, s) {
-        s->is_asked = s->is_wanted || team_is_named(x->t, s) || (s->is_guarded && matters(x->a, s));
+    UNIT_GROUP_EACH (x->t, s) {
+        s->is_asked = s->is_wanted || unit_group_is_named(x->t, s) || (s->is_guarded && matters(x->a, s));
     }
     x->a->is_looking = true;
     x->a->asked_at = x->now;
@@ -171,14 +171,14 @@ void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_ev
     static void (*const works[])(const struct turn *) = {[UNIT_PHASE_STANDBY] = standby_work,
                                                          [UNIT_PHASE_HOLDING] = hold_work,
                                                          [UNIT_PHASE_STOPPING] = stop_work};
-    const struct turn x = {.a = a, .t = &a->team, .now = now, .in = in, .out = out};
+    const struct turn x = {.a = a, .t = &a->group, .now = now, .in = in, .out = out};
     const enum unit_machine_phase phase = a->phase;
 
     out->count = 0;
     a->has_news = a->has_read;
     a->is_fresh |= a->has_read;
     a->has_read = false;
-    TEAM_EACH (x.t, s) {
+    UNIT_GROUP_EACH (x.t, s) {
         s->has_stirred |= s->had_processes != s->unit.has_processes;
     }
     if (in->sight) {
@@ -194,7 +194,7 @@ void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_ev
     if (a->phase == phase || !out->count) {
         look(&x);
     }
-    TEAM_EACH (x.t, s) {
+    UNIT_GROUP_EACH (x.t, s) {
         s->had_processes = s->unit.has_processes;
     }
 }

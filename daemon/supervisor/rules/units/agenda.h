@@ -47,7 +47,7 @@ enum unit_action {
 
     /* These actions have a result. Most apply to the units with `is_picked`. Those up to
      * UNIT_ACTION_RELOAD belong to the discovery of units */
-    UNIT_ACTION_FIND_COMPANIONS,         /* team_add() for units that may be companions, and are not loaded */
+    UNIT_ACTION_FIND_COMPANIONS,         /* unit_group_add() for units that may be companions, and are not loaded */
     UNIT_ACTION_LIST_EARLIER, /* lists the units that systemd orders before the picked one */
     UNIT_ACTION_WRITE_GATES,  /* when all companions are known, it also removes those of former ones */
     UNIT_ACTION_RELOAD,
@@ -108,7 +108,7 @@ struct unit_machine_settings {
     uint64_t start_ms; /* 0 if a start has no limit */
     bool ends_users;   /* end the processes that keep a mount busy */
     bool is_dry;       /* no unit is stopped, and the gates are only tried */
-    struct team_overrides overrides;
+    struct unit_group_overrides overrides;
 };
 
 enum unit_machine_phase { UNIT_PHASE_STANDBY, UNIT_PHASE_HOLDING, UNIT_PHASE_STOPPING };
@@ -161,7 +161,7 @@ struct unit_machine { /* read-only outside this directory */
         char users[UNIT_WHY_SIZE];
     } stop;
 
-    struct team team;
+    struct unit_group group;
 };
 
 /* Initializes the units' state machine. `a` has to be all zeros, except for the named units in its
@@ -178,7 +178,7 @@ mono_ms unit_machine_due(const struct unit_machine *a, mono_ms now); /* when UNI
 
 static inline bool unit_machine_is_gate_open(const struct unit_machine *a) /* true while UNIT_EVENT_SEALED may come */
 {
-    return a->phase == UNIT_PHASE_HOLDING && a->team.is_open;
+    return a->phase == UNIT_PHASE_HOLDING && a->group.is_open;
 }
 
 /* Returns true if an event of this type has to carry the current state of package installations.
@@ -192,7 +192,7 @@ static inline bool unit_machine_needs_package_state(const struct unit_machine *a
 
 static inline bool unit_machine_knows_group(const struct unit_machine *a)
 {
-    return a->survey.sought == 1 + a->team.version;
+    return a->survey.sought == 1 + a->group.version;
 }
 
 /* How raftctl derives a standby's fitness from the unit manager's last report. */

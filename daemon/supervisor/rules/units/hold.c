@@ -11,7 +11,7 @@ void hold_begin(const struct turn *x)
     turn_enter(x, UNIT_PHASE_HOLDING);
     x->a->hold = (struct unit_hold_state){.is_paused = x->in->is_paused};
     x->t->is_open = false;
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         s->is_started = s->has_run = s->is_owed = false;
     }
 }
@@ -34,7 +34,7 @@ void hold_pause(const struct turn *x)
     }
     a->hold = (struct unit_hold_state){0};
     a->began = x->now;
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         s->is_started &= unit_is_job(&s->unit);
         s->has_run = s->is_owed = false;
     }
@@ -49,7 +49,7 @@ void hold_pause(const struct turn *x)
 static void end_start(const struct turn *x)
 {
     x->a->hold.attempts = 0;
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         s->is_started |= s->is_picked;
         s->has_run |= s->is_picked;
     }
@@ -60,7 +60,7 @@ static void end_start(const struct turn *x)
  * why a unit is down (U16). */
 static void find_owed(const struct turn *x)
 {
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         const struct unit *u = &s->unit;
         const uint64_t runs = needs_runs(x->t, s);
 
@@ -79,10 +79,10 @@ static void find_owed(const struct turn *x)
 
 /* Returns true if a picked unit has to wait for a daemon that it needs. The first start of a named
  * unit does not wait for a poll, because a second start does no harm. */
-static bool awaits_daemons(const struct team *t)
+static bool awaits_daemons(const struct unit_group *t)
 {
-    TEAM_EACH (t, s) {
-        if (s->is_picked && (s->is_owed || !team_is_named(t, s)) && !needs_runs(t, s)) {
+    UNIT_GROUP_EACH (t, s) {
+        if (s->is_picked && (s->is_owed || !unit_group_is_named(t, s)) && !needs_runs(t, s)) {
             return true;
         }
     }
@@ -96,7 +96,7 @@ static void take_start(const struct turn *x)
     /* the start is not from before a pause */
     const bool is_awaited = h->has_reset && !h->is_paused;
 
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         s->may_run |= s->is_picked;
     }
     if (is_awaited && x->in->has_failed) {
@@ -127,10 +127,10 @@ static void judge_failed_start(const struct turn *x)
 {
     struct unit_hold_state *h = &x->a->hold;
 
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         if (s->is_picked && !may_still_start(h, &s->unit)) {
             end_start(x);
-            if (team_is_named(x->t, s)) {
+            if (unit_group_is_named(x->t, s)) {
                 FAIL(x, "%s", h->failure)->cause = unit_cause(&s->unit, CAUSE_UNIT_FAILED);
             }
         }
@@ -153,7 +153,7 @@ static void reset_failed(const struct turn *x)
 {
     bool has_any = false;
 
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         s->is_picked = s->is_guarded && unit_has_failed(&s->unit);
         has_any |= s->is_picked;
         life_begin(&s->life, &s->unit);
@@ -172,14 +172,14 @@ static bool start_next(const struct turn *x)
 
     survey_list_groups(x);
     if (a->action ||
-        (!a->is_fresh && (!a->team.is_open || !a->hold.has_reset || a->hold.attempts))) {
+        (!a->is_fresh && (!a->group.is_open || !a->hold.has_reset || a->hold.attempts))) {
         return false;
     }
     if (!a->hold.has_reset) {
         reset_failed(x);
     }
-    if (!a->action && !a->team.is_open) {
-        a->team.is_open = true;
+    if (!a->action && !a->group.is_open) {
+        a->group.is_open = true;
         turn_act(x, UNIT_ACTION_OPEN_GATES);
     }
     const struct slot *first =
@@ -194,10 +194,10 @@ static bool start_next(const struct turn *x)
         return false;
     }
     if (first) {
-        const bool is_awaited = team_is_named(x->t, first) || unit_is(&first->unit, ".socket") ||
+        const bool is_awaited = unit_group_is_named(x->t, first) || unit_is(&first->unit, ".socket") ||
                                 unit_is(&first->unit, ".automount");
 
-        TEAM_EACH (x->t, s) {
+        UNIT_GROUP_EACH (x->t, s) {
             s->may_run |= s->is_picked;
             s->runs = s->is_picked ? needs_runs(x->t, s) : s->runs;
         }
@@ -213,10 +213,10 @@ static void mind_start_time(const struct turn *x)
     const uint64_t limit_ms = a->settings.start_ms;
     const struct slot *late = x->t->slots;
 
-    while (late->is_started && team_is_named(x->t, late + 1)) {
+    while (late->is_started && unit_group_is_named(x->t, late + 1)) {
         late++;
     }
-    if (!a->team.is_open && x->now >= a->began + turn_patience_ms(a)) {
+    if (!a->group.is_open && x->now >= a->began + turn_patience_ms(a)) {
         (void)FAIL(x, "%s", a->silence[0] ? a->silence : UNIT_WHY_NO_ANSWER);
     } else if (!a->hold.is_up && !a->hold.is_paused && limit_ms && x->now >= a->began + limit_ms) {
         FAIL(x, "%s has not started within %s (see --check-start)", late->unit.id,
@@ -230,14 +230,14 @@ static void mind_start_time(const struct turn *x)
 /* Returns true if `s` is a daemon that is part of a named unit without a process of its own, such
  * as postgresql.service. Such a unit works only if its parts do: the services that end with it, and
  * that it starts or that are enabled as PartOf= it. */
-static bool is_part(const struct team *t, const struct slot *s, bool is_paused)
+static bool is_part(const struct unit_group *t, const struct slot *s, bool is_paused)
 {
-    TEAM_EACH (t, whole) {
-        const unsigned relations = team_relation(t, s, whole);
-        const bool is_started = team_relation(t, whole, s) & RELATION_STARTS ||
+    UNIT_GROUP_EACH (t, whole) {
+        const unsigned relations = unit_group_relation(t, s, whole);
+        const bool is_started = unit_group_relation(t, whole, s) & RELATION_STARTS ||
                                 (s->is_started && !(relations & RELATION_STARTS));
 
-        if (team_is_named(t, whole) && unit_is_set_up(&whole->unit) &&
+        if (unit_group_is_named(t, whole) && unit_is_set_up(&whole->unit) &&
             (whole->is_started || is_paused) && is_started && relations & RELATION_ENDS_WITH) {
             return unit_is_daemon(&s->unit);
         }
@@ -245,21 +245,21 @@ static bool is_part(const struct team *t, const struct slot *s, bool is_paused)
     return false;
 }
 
-bool hold_watches(const struct team *t, const struct slot *companion)
+bool hold_watches(const struct unit_group *t, const struct slot *companion)
 {
-    return is_part(t, companion, false) || team_is_triggered(t, companion, "");
+    return is_part(t, companion, false) || unit_group_is_triggered(t, companion, "");
 }
 
 /* Returns true if an active socket, automount or named trigger starts the unit on demand. Its
  * clients then do not notice whether it is running. */
-static bool is_on_demand(const struct team *t, const struct slot *s)
+static bool is_on_demand(const struct unit_group *t, const struct slot *s)
 {
-    TEAM_EACH (t, trigger) {
+    UNIT_GROUP_EACH (t, trigger) {
         const struct unit *u = &trigger->unit;
 
-        if (trigger->is_guarded && team_relation(t, trigger, s) & RELATION_TRIGGERS &&
+        if (trigger->is_guarded && unit_group_relation(t, trigger, s) & RELATION_TRIGGERS &&
             unit_is_active(u) &&
-            (team_is_named(t, trigger) || unit_is(u, ".socket") || unit_is(u, ".automount"))) {
+            (unit_group_is_named(t, trigger) || unit_is(u, ".socket") || unit_is(u, ".automount"))) {
             return true;
         }
     }
@@ -270,14 +270,14 @@ static bool is_on_demand(const struct team *t, const struct slot *s)
  * may fail, and runs again at its next time. */
 static bool is_watched(const struct turn *x, const struct slot *s)
 {
-    const struct team *t = x->t;
+    const struct unit_group *t = x->t;
     const bool is_paused = x->a->hold.is_paused;
 
     if (!s->is_guarded || s->is_passing || unit_is_job(&s->unit) ||
-        team_is_triggered(t, s, ".timer")) {
+        unit_group_is_triggered(t, s, ".timer")) {
         return false;
     }
-    if (team_is_named(t, s)) { /* with RestartMode=direct, its start continues across a crash */
+    if (unit_group_is_named(t, s)) { /* with RestartMode=direct, its start continues across a crash */
         return (s->is_started && !s->is_owed) || is_paused ||
                (s->is_picked && x->a->action == UNIT_ACTION_START && !s->may_run &&
                 !unit_is_down(&s->unit));
@@ -292,16 +292,16 @@ static struct life_verdict judge(const struct turn *x)
     struct life_verdict worst = {0}, verdict;
     bool restarts = false;
 
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         const struct life_rules rules = {.start_ms = x->a->settings.start_ms,
                                          .stop_ms = x->a->settings.grace_ms,
                                          .seen_at = x->a->seen_at,
                                          .is_on_demand = is_on_demand(x->t, s),
-                                         .is_optional = !team_is_named(x->t, s)};
+                                         .is_optional = !unit_group_is_named(x->t, s)};
 
         if (is_watched(x, s)) {
             life_judge(&s->life, &s->unit, &rules, x->now, &verdict);
-        } else if (s->is_owed && (team_is_named(x->t, s) || hold_watches(x->t, s))) {
+        } else if (s->is_owed && (unit_group_is_named(x->t, s) || hold_watches(x->t, s))) {
             verdict = (struct life_verdict){.news = LIFE_AILS, .restarts = true};
             STEP_PRINT(verdict.why, "%s is starting", s->unit.id);
         } else {
@@ -372,11 +372,11 @@ void hold_work(const struct turn *x)
     }
     const bool is_started = start_next(x);
     if (a->hold.is_paused) {
-        if (a->team.is_open && a->action != UNIT_ACTION_OPEN_GATES) {
+        if (a->group.is_open && a->action != UNIT_ACTION_OPEN_GATES) {
             report_in_pause(x);
         }
     } else if (!a->hold.has_failed &&
-               (a->hold.is_up || (a->is_fresh && a->team.is_open && a->hold.has_reset))) {
+               (a->hold.is_up || (a->is_fresh && a->group.is_open && a->hold.has_reset))) {
         const struct life_verdict verdict = judge(x);
 
         report(x, &verdict, is_started);

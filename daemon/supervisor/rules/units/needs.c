@@ -7,7 +7,7 @@
 #define BIT(number) (1U << (unsigned)(number))
 
 enum {
-    NOWHERE = TEAM_NAMED_MAX,
+    NOWHERE = UNIT_GROUP_NAMED_MAX,
     REQUIRES = RELATION_STARTS | RELATION_ENDS_WITH | RELATION_AFTER,
 };
 
@@ -15,25 +15,25 @@ enum {
 
 /* Returns true if the companion `s` shares the position `place` in the start order, because a unit
  * there starts or triggers it, or because it has one of `relations` to a unit there. */
-static bool belongs_to(const struct team *t, const struct slot *s, uint32_t place,
+static bool belongs_to(const struct unit_group *t, const struct slot *s, uint32_t place,
                        unsigned relations)
 {
-    TEAM_EACH (t, other) {
+    UNIT_GROUP_EACH (t, other) {
         if (other->place == place &&
-            (team_relation(t, other, s) & (RELATION_STARTS | RELATION_TRIGGERS) ||
-             team_relation(t, s, other) & relations)) {
+            (unit_group_relation(t, other, s) & (RELATION_STARTS | RELATION_TRIGGERS) ||
+             unit_group_relation(t, s, other) & relations)) {
             return true;
         }
     }
     return false;
 }
 
-static void place_companions(struct team *t, uint32_t place, unsigned relations)
+static void place_companions(struct unit_group *t, uint32_t place, unsigned relations)
 {
     for (bool has_grown = true; has_grown;) {
         has_grown = false;
-        TEAM_EACH (t, s) {
-            if (s->is_guarded && !s->is_handler && !team_is_named(t, s) && s->place == NOWHERE &&
+        UNIT_GROUP_EACH (t, s) {
+            if (s->is_guarded && !s->is_handler && !unit_group_is_named(t, s) && s->place == NOWHERE &&
                 belongs_to(t, s, place, relations)) {
                 s->place = place;
                 has_grown = true;
@@ -45,13 +45,13 @@ static void place_companions(struct team *t, uint32_t place, unsigned relations)
 /* Returns the position of a named unit in the start order. If an earlier unit of the file starts
  * this one and waits for it, this one takes that unit's position, because otherwise both would wait
  * for each other. A file may also name a unit twice. */
-static uint32_t place_of_named(const struct team *t, const struct slot *s)
+static uint32_t place_of_named(const struct unit_group *t, const struct slot *s)
 {
-    const struct slot *first = team_find(t, s->unit.id);
+    const struct slot *first = unit_group_find(t, s->unit.id);
     uint32_t place = first && first < s ? first->place : (uint32_t)(s - t->slots);
 
-    TEAM_EACH (t, other) {
-        if (other->place < place && team_relation(t, other, s) & RELATION_STARTS &&
+    UNIT_GROUP_EACH (t, other) {
+        if (other->place < place && unit_group_relation(t, other, s) & RELATION_STARTS &&
             !(s->after & BIT(other->place))) {
             place = other->place;
         }
@@ -64,23 +64,23 @@ static uint32_t place_of_named(const struct team *t, const struct slot *s)
 /* Returns true if a gate may require this unit to be up: a guarded mount, service or socket. Jobs
  * do not qualify, because raftctl starts none, and a timer or a path does no work that another unit
  * could need. */
-static bool can_be_needed(const struct team *t, const struct slot *s)
+static bool can_be_needed(const struct unit_group *t, const struct slot *s)
 {
     const struct unit *u = &s->unit;
 
-    if (!s->is_guarded || unit_is_job(u) || team_is_triggered(t, s, ".timer")) {
+    if (!s->is_guarded || unit_is_job(u) || unit_group_is_triggered(t, s, ".timer")) {
         return false;
     }
     return unit_is_mount(u) || unit_is(u, ".service") || unit_is(u, ".socket");
 }
 
-static uint32_t needs_of(const struct team *t, const struct slot *s)
+static uint32_t needs_of(const struct unit_group *t, const struct slot *s)
 {
     uint32_t needs = 0;
 
     for (uint32_t i = 0; s->place != NOWHERE && i < t->named; i++) {
         const struct slot *other = &t->slots[i];
-        const bool is_required = (team_relation(t, s, other) & REQUIRES) == REQUIRES && other != s;
+        const bool is_required = (unit_group_relation(t, s, other) & REQUIRES) == REQUIRES && other != s;
 
         needs |= (i < s->place || is_required) && can_be_needed(t, other) ? BIT(i) : 0;
     }
@@ -89,9 +89,9 @@ static uint32_t needs_of(const struct team *t, const struct slot *s)
 
 /* Computes `place` and `needs` of all units. A companion gets the position of the first named unit
  * that starts it, or else of the last named unit with which it ends. */
-void needs_plan(struct team *t)
+void needs_plan(struct unit_group *t)
 {
-    TEAM_EACH (t, s) {
+    UNIT_GROUP_EACH (t, s) {
         s->place = NOWHERE;
     }
     for (uint32_t i = 0; i < t->named; i++) {
@@ -101,46 +101,46 @@ void needs_plan(struct team *t)
     for (uint32_t i = t->named; i-- > 0;) {
         place_companions(t, i, RELATION_TRIGGERS | RELATION_ENDS_WITH);
     }
-    TEAM_EACH (t, s) {
+    UNIT_GROUP_EACH (t, s) {
         s->needs = needs_of(t, s);
     }
 }
 
-bool needs_is_needed(const struct team *t, const struct slot *s)
+bool needs_is_needed(const struct unit_group *t, const struct slot *s)
 {
-    const struct slot *first = team_find(t, s->unit.id);
+    const struct slot *first = unit_group_find(t, s->unit.id);
 
-    TEAM_EACH (t, other) {
-        if (first && team_is_named(t, first) && other->needs & BIT(first - t->slots)) {
+    UNIT_GROUP_EACH (t, other) {
+        if (first && unit_group_is_named(t, first) && other->needs & BIT(first - t->slots)) {
             return true;
         }
     }
     return false;
 }
 
-bool needs_may_idle(const struct team *t, const struct slot *s)
+bool needs_may_idle(const struct unit_group *t, const struct slot *s)
 {
-    TEAM_EACH (t, trigger) {
-        if (trigger->is_guarded && team_relation(t, trigger, s) & RELATION_TRIGGERS) {
+    UNIT_GROUP_EACH (t, trigger) {
+        if (trigger->is_guarded && unit_group_relation(t, trigger, s) & RELATION_TRIGGERS) {
             return true;
         }
     }
     return false;
 }
 
-bool needs_rests_on(const struct team *t, const struct slot *s, const struct slot *other)
+bool needs_rests_on(const struct unit_group *t, const struct slot *s, const struct slot *other)
 {
     const bool is_storage =
         unit_is_mount(&other->unit) || (unit_is_mount(&s->unit) && unit_is_set_up(&other->unit));
 
-    return is_storage && team_is_named(t, s) && s->needs & BIT(other - t->slots) &&
+    return is_storage && unit_group_is_named(t, s) && s->needs & BIT(other - t->slots) &&
            !needs_may_idle(t, other);
 }
 
 /* Returns a hash of the invocation ids of the daemons that the unit needs, or 0 if a started one is
  * not active. Other kinds of units are left out, because systemd restarts only daemons by
  * itself. */
-uint64_t needs_runs(const struct team *t, const struct slot *s)
+uint64_t needs_runs(const struct unit_group *t, const struct slot *s)
 {
     uint64_t hash = 0;
 
@@ -159,10 +159,10 @@ uint64_t needs_runs(const struct team *t, const struct slot *s)
     return hash | 1;
 }
 
-bool needs_is_pulled_early(const struct team *t, const struct slot *s)
+bool needs_is_pulled_early(const struct unit_group *t, const struct slot *s)
 {
     for (uint32_t i = 0; i < t->named; i++) {
-        if (team_relation(t, &t->slots[i], s) & RELATION_STARTS && s->needs >> (i + 1)) {
+        if (unit_group_relation(t, &t->slots[i], s) & RELATION_STARTS && s->needs >> (i + 1)) {
             return true;
         }
     }

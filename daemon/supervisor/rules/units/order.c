@@ -33,7 +33,7 @@ static bool is_listed(const struct unit *u, const char *list)
     return lists(list, u->id);
 }
 
-void order_read(struct team *t, struct slot *s, const char *list)
+void order_read(struct unit_group *t, struct slot *s, const char *list)
 {
     char own[UNIT_PATH_SIZE];
 
@@ -68,9 +68,9 @@ static bool put_after(uint32_t *earlier, uint32_t count, uint32_t second, uint32
 /* Orders each named unit after all earlier ones of the file, and not just after the previous one,
  * because systemd orders only units that both have a job. If that is not possible, raftd-lock@
  * stops first at a shutdown, and raftctl keeps the order. */
-void order_plan(struct team *t)
+void order_plan(struct unit_group *t)
 {
-    uint32_t earlier[TEAM_NAMED_MAX] = {0};
+    uint32_t earlier[UNIT_GROUP_NAMED_MAX] = {0};
     bool is_whole = true, follows_lock = false;
 
     for (uint32_t i = 0; i < t->named; i++) {
@@ -89,9 +89,9 @@ void order_plan(struct team *t)
     t->precedes_lock = !is_whole && !follows_lock;
 }
 
-bool order_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE])
+bool order_warns(const struct unit_group *t, const struct slot *s, char why[UNIT_WHY_SIZE])
 {
-    for (uint32_t i = 0; team_is_named(t, s) && !t->precedes_lock && t->slots + i < s; i++) {
+    for (uint32_t i = 0; unit_group_is_named(t, s) && !t->precedes_lock && t->slots + i < s; i++) {
         const char *first = t->slots[i].unit.id;
 
         if (!(s->after & BIT(i)) && t->slots[i].is_ordered && strcmp(first, s->unit.id) != 0) {
@@ -109,10 +109,10 @@ bool order_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_S
 
 /* Returns true if the unit would run without its gate, because an unguarded unit that is active
  * starts it. A target with a job, as during the boot, counts as active. */
-static bool is_enabled(const struct team *t, const struct slot *s)
+static bool is_enabled(const struct unit_group *t, const struct slot *s)
 {
-    TEAM_EACH (t, other) {
-        if (other->is_read && !other->is_guarded && team_relation(t, other, s) & RELATION_STARTS &&
+    UNIT_GROUP_EACH (t, other) {
+        if (other->is_read && !other->is_guarded && unit_group_relation(t, other, s) & RELATION_STARTS &&
             (unit_is_active(&other->unit) || other->unit.job[0])) {
             return true;
         }
@@ -123,15 +123,15 @@ static bool is_enabled(const struct team *t, const struct slot *s)
 /* Returns the unit's rank in the start order, or 0 if raftctl does not start it now. A socket
  * starts just before the named unit that it belongs to, because systemd refuses a socket whose
  * service runs already. */
-static uint32_t start_rank(const struct team *t, const struct slot *s, bool only_owed)
+static uint32_t start_rank(const struct unit_group *t, const struct slot *s, bool only_owed)
 {
     const struct unit *u = &s->unit;
 
     if (!s->is_guarded || s->is_started || (only_owed && !s->is_owed)) {
         return 0;
     }
-    if (team_is_named(t, s)) {
-        const bool is_job = unit_is_job(u) || team_is_triggered(t, s, ".timer");
+    if (unit_group_is_named(t, s)) {
+        const bool is_job = unit_is_job(u) || unit_group_is_triggered(t, s, ".timer");
 
         return is_job ? 0 : 2 + 2 * (uint32_t)(s - t->slots);
     }
@@ -139,15 +139,15 @@ static uint32_t start_rank(const struct team *t, const struct slot *s, bool only
         return 0;
     }
     return unit_is(u, ".socket") || unit_is(u, ".automount") ? 1 + 2 * s->place
-                                                             : 2 + 2 * TEAM_NAMED_MAX;
+                                                             : 2 + 2 * UNIT_GROUP_NAMED_MAX;
 }
 
-struct slot *order_pick_start(struct team *t, bool only_owed)
+struct slot *order_pick_start(struct unit_group *t, bool only_owed)
 {
     struct slot *first = NULL;
     uint32_t lowest = UINT32_MAX;
 
-    TEAM_EACH (t, s) {
+    UNIT_GROUP_EACH (t, s) {
         const uint32_t rank = start_rank(t, s, only_owed);
 
         if (rank && rank < lowest) {
@@ -155,7 +155,7 @@ struct slot *order_pick_start(struct team *t, bool only_owed)
             lowest = rank;
         }
     }
-    TEAM_EACH (t, s) {
+    UNIT_GROUP_EACH (t, s) {
         s->is_picked = start_rank(t, s, only_owed) == lowest;
     }
     return first;
@@ -165,25 +165,25 @@ struct slot *order_pick_start(struct team *t, bool only_owed)
 
 /* Returns true if `s` has to stop before `other`. Between two named units, only their order in the
  * lock file counts. */
-static bool stops_before(const struct team *t, const struct slot *s, const struct slot *other)
+static bool stops_before(const struct unit_group *t, const struct slot *s, const struct slot *other)
 {
-    if (team_is_named(t, s) && team_is_named(t, other)) {
+    if (unit_group_is_named(t, s) && unit_group_is_named(t, other)) {
         return s > other;
     }
     if (unit_accepts(&other->unit) && s->is_passing) { /* or new connections would keep coming */
         return false;
     }
-    if (team_relation(t, s, other) & RELATION_AFTER ||
-        team_relation(t, other, s) & RELATION_AFTER) {
-        return team_relation(t, s, other) & RELATION_AFTER;
+    if (unit_group_relation(t, s, other) & RELATION_AFTER ||
+        unit_group_relation(t, other, s) & RELATION_AFTER) {
+        return unit_group_relation(t, s, other) & RELATION_AFTER;
     }
-    return team_relation(t, s, other) & RELATION_ENDS_WITH &&
-           !(team_relation(t, other, s) & RELATION_ENDS_WITH);
+    return unit_group_relation(t, s, other) & RELATION_ENDS_WITH &&
+           !(unit_group_relation(t, other, s) & RELATION_ENDS_WITH);
 }
 
-static bool has_to_wait(const struct team *t, const struct slot *s, const bool *is_left)
+static bool has_to_wait(const struct unit_group *t, const struct slot *s, const bool *is_left)
 {
-    TEAM_EACH (t, other) {
+    UNIT_GROUP_EACH (t, other) {
         if (other != s && is_left[other - t->slots] && stops_before(t, other, s)) {
             return true;
         }
@@ -193,19 +193,19 @@ static bool has_to_wait(const struct team *t, const struct slot *s, const bool *
 
 /* Picks the units that may stop next, and returns the first, or NULL if none is left. If the file
  * and the units' dependencies form a cycle, the last named unit stops first. */
-struct slot *order_pick_stop(struct team *t,
-                             bool (*is_left)(const struct team *t, const struct slot *s))
+struct slot *order_pick_stop(struct unit_group *t,
+                             bool (*is_left)(const struct unit_group *t, const struct slot *s))
 {
     struct slot *first = NULL, *last = NULL;
-    bool left[TEAM_MAX] = {false};
+    bool left[UNIT_GROUP_MAX] = {false};
 
-    TEAM_EACH (t, s) {
+    UNIT_GROUP_EACH (t, s) {
         left[s - t->slots] = is_left(t, s);
     }
-    TEAM_EACH (t, s) {
+    UNIT_GROUP_EACH (t, s) {
         s->is_picked = left[s - t->slots] && !has_to_wait(t, s, left);
         first = first || !s->is_picked ? first : s;
-        last = left[s - t->slots] && (!last || team_is_named(t, s)) ? s : last;
+        last = left[s - t->slots] && (!last || unit_group_is_named(t, s)) ? s : last;
     }
     if (!first && last) {
         last->is_picked = true;

@@ -8,16 +8,16 @@
 
 /* Records which units systemd orders before the named unit `s`. `list` has one unit per line, or is
  * NULL if they are not known. */
-void order_read(struct team *t, struct slot *s, const char *list);
+void order_read(struct unit_group *t, struct slot *s, const char *list);
 /* Computes the ordering that the gates add (`after` and `precedes_lock`). Call it after
  * order_read() for each named unit. */
-void order_plan(struct team *t);
-bool order_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
+void order_plan(struct unit_group *t);
+bool order_warns(const struct unit_group *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 
 /* These set `is_picked` of the units that start or stop next. They return the first such unit, or
  * NULL if none is left. */
-struct slot *order_pick_start(struct team *t, bool only_owed);
-struct slot *order_pick_stop(struct team *t,
-                             bool (*is_left)(const struct team *t, const struct slot *s));
+struct slot *order_pick_start(struct unit_group *t, bool only_owed);
+struct slot *order_pick_stop(struct unit_group *t,
+                             bool (*is_left)(const struct unit_group *t, const struct slot *s));
 
 #endif

@@ -17,7 +17,7 @@ static bool is_stray(const struct slot *s)
  * period. */
 static bool stop_strays(const struct turn *x, bool was_gated)
 {
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         if (!is_stray(s) || s->was_gated != was_gated || x->a->settings.is_dry) {
             continue;
         }
@@ -39,10 +39,10 @@ static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_W
 {
     const char *id = s->unit.id;
 
-    if (team_is_named(x->t, s) && team_refuses(x->t, s, why)) {
+    if (unit_group_is_named(x->t, s) && unit_group_find_refusal(x->t, s, why)) {
         return true;
     }
-    if (team_is_unsafe(x->t, s, &x->a->settings.overrides, why)) {
+    if (unit_group_is_unsafe(x->t, s, &x->a->settings.overrides, why)) {
         return true;
     }
     if (x->a->settings.is_dry) {
@@ -54,7 +54,7 @@ static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_W
     }
     step_print(why, UNIT_WHY_SIZE, "systemd does not apply the gate of %s: see systemctl cat %s",
                id, shell_operand(id).text);
-    return team_needs_gate(s) && !team_has_gate(x->t, s);
+    return unit_slot_needs_gate(s) && !unit_group_has_gate(x->t, s);
 }
 
 static void judge(const struct turn *x)
@@ -69,14 +69,14 @@ static void judge(const struct turn *x)
         (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", why);
         return;
     }
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         if (is_unfit(x, s, why)) {
             (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", why);
             return;
         }
     }
-    TEAM_EACH (x->t, s) {
-        s->was_gated = team_needs_gate(s);
+    UNIT_GROUP_EACH (x->t, s) {
+        s->was_gated = unit_slot_needs_gate(s);
     }
     (void)turn_report(x, UNIT_REPORT_FIT, "%s", "");
 }

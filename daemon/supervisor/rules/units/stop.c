@@ -18,7 +18,7 @@ enum {
 static void begin_round(const struct turn *x)
 {
     x->a->stop.is_judged = false;
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         s->told_at = 0;
         s->resists = false;
     }
@@ -34,7 +34,7 @@ void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered)
 
 /* ---- What is left ---- */
 
-static bool is_left(const struct team *t, const struct slot *s)
+static bool is_left(const struct unit_group *t, const struct slot *s)
 {
     const struct unit *u = &s->unit;
 
@@ -43,12 +43,12 @@ static bool is_left(const struct team *t, const struct slot *s)
            (s->may_run || !unit_is_down(u) || u->has_processes || unit_has_failed_to_stop(u));
 }
 
-static bool is_untold(const struct team *t, const struct slot *s)
+static bool is_untold(const struct unit_group *t, const struct slot *s)
 {
     return is_left(t, s) && !s->told_at;
 }
 
-static bool is_untold_work(const struct team *t, const struct slot *s)
+static bool is_untold_work(const struct unit_group *t, const struct slot *s)
 {
     return is_untold(t, s) && !s->is_handler;
 }
@@ -78,7 +78,7 @@ static bool awaits_leftovers(const struct turn *x)
 {
     bool waits = false, kills = false;
 
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         const bool is_awaited =
             s->told_at && s->unit.has_processes && x->now < s->told_at + 2 * (mono_ms)LEFTOVERS_MS;
 
@@ -97,7 +97,7 @@ static bool awaits_leftovers(const struct turn *x)
  * systemd runs no ExecStop= if it interrupts the start. */
 static bool awaits_set_up(const struct turn *x)
 {
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         const struct unit *u = &s->unit;
 
         if (s->is_guarded && unit_needs_its_stop(u) &&
@@ -120,7 +120,7 @@ static bool spares_handlers(const struct turn *x)
  * wait if the lock is being lost (U4). */
 static bool awaits_mount(const struct turn *x)
 {
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         if (s->resists && s->needs && is_left(x->t, s)) {
             return x->now < x->a->stop.kill_at;
         }
@@ -155,7 +155,7 @@ void stop_take(const struct turn *x, enum unit_action action)
     if (action == UNIT_ACTION_STOP) {
         const struct retry pace = x->a->look;
 
-        TEAM_EACH (x->t, s) {
+        UNIT_GROUP_EACH (x->t, s) {
             s->told_at = s->is_picked ? x->now : s->told_at;
             s->resists |= s->is_picked && x->in->has_failed && unit_is(&s->unit, ".mount");
         }
@@ -227,7 +227,7 @@ static void prove(const struct turn *x)
     if (a->stop.is_ordered) {
         (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
     }
-    a->team.is_open = false;
+    a->group.is_open = false;
     a->survey.listed = 0;
     turn_enter(x, UNIT_PHASE_STANDBY);
 }
@@ -238,7 +238,7 @@ static bool seal(const struct turn *x)
 {
     bool has_handlers = false;
 
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         has_handlers |= s->is_handler;
     }
     x->a->stop.is_sealed = true;
@@ -249,7 +249,7 @@ static bool seal(const struct turn *x)
     return !has_handlers;
 }
 
-static bool is_work(const struct team *t, const struct slot *s)
+static bool is_work(const struct unit_group *t, const struct slot *s)
 {
     return is_left(t, s) && !s->is_handler;
 }
@@ -295,7 +295,7 @@ void stop_work(const struct turn *x)
     if (p->is_judged && a->has_news) {
         begin_round(x);
     }
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         if (s->had_processes != s->unit.has_processes) {
             turn_hurry(x);
         }
@@ -311,7 +311,7 @@ mono_ms stop_due(const struct unit_machine *a, mono_ms now)
     const struct unit_stop_state *p = &a->stop;
     mono_ms due = mono_later(p->kill_at, p->sweep_at);
 
-    TEAM_EACH (&a->team, s) {
+    UNIT_GROUP_EACH (&a->group, s) {
         if (s->told_at && s->unit.has_processes && now < s->told_at + 2 * (mono_ms)LEFTOVERS_MS) {
             due = mono_earlier(due, mono_later(s->told_at + LEFTOVERS_MS, now + SWEEP_MS));
         }

@@ -8,7 +8,7 @@
 
 #include "supervisor/rules/units/life.h"
 
-enum { TEAM_MAX = 256, TEAM_NAMED_MAX = 16 };
+enum { UNIT_GROUP_MAX = 256, UNIT_GROUP_NAMED_MAX = 16 };
 
 struct slot {
     /* the name as it was added, maybe an alias; "" if the slot is free */
@@ -44,57 +44,57 @@ struct slot {
     struct unit unit;
 };
 
-struct team {
+struct unit_group {
     struct unit_host host;
     uint32_t named, count; /* the first slots are the named ones, in the order of the file */
     uint64_t version;      /* grows when the set of gates changes */
     bool is_open;          /* a unit may have started under a claim since all were proven down */
     bool is_full;          /* a unit has found no slot */
     bool precedes_lock;    /* the gates order the named units before raftd-lock@ */
-    uint8_t relations[TEAM_MAX][TEAM_MAX]; /* enum relation */
-    struct slot slots[TEAM_MAX];
+    uint8_t relations[UNIT_GROUP_MAX][UNIT_GROUP_MAX]; /* enum relation */
+    struct slot slots[UNIT_GROUP_MAX];
 };
 
-#define TEAM_EACH(t, s)                                                                            \
+#define UNIT_GROUP_EACH(t, s)                                                                            \
     for (typeof (&(t)->slots[0])(s) = (t)->slots; (s) < (t)->slots + (t)->count; (s)++)
 
-void team_name(struct team *t, const char *name); /* adds the next unit of the file */
-void team_add(struct team *t, const char *name);  /* adds a possible companion */
+void unit_group_add_named(struct unit_group *t, const char *name); /* adds the next unit of the file */
+void unit_group_add(struct unit_group *t, const char *name);  /* adds a possible companion */
 /* Parses the output of `systemctl show` for the units with `is_asked`, in their order, and
  * recomputes which units are guarded. Returns the first unit that the output lacks, or NULL. */
-const struct slot *team_read(struct team *t, const char *text);
-bool team_is_at_rest(const struct team *t);  /* no guarded unit is known to run */
-bool team_is_complete(const struct team *t); /* no unit that matters is unread */
+const struct slot *unit_group_read(struct unit_group *t, const char *text);
+bool unit_group_is_at_rest(const struct unit_group *t);  /* no guarded unit is known to run */
+bool unit_group_is_complete(const struct unit_group *t); /* no unit that matters is unread */
 
-static inline bool team_is_named(const struct team *t, const struct slot *s)
+static inline bool unit_group_is_named(const struct unit_group *t, const struct slot *s)
 {
     return s < t->slots + t->named;
 }
 
-static inline unsigned team_relation(const struct team *t, const struct slot *of,
+static inline unsigned unit_group_relation(const struct unit_group *t, const struct slot *of,
                                      const struct slot *to)
 {
     return t->relations[of - t->slots][to - t->slots];
 }
 
-const struct slot *team_find(const struct team *t, const char *name); /* NULL if it has no slot */
-bool team_needs_gate(const struct slot *s);
-bool team_has_gate(const struct team *t, const struct slot *s); /* systemd has loaded the gate */
-bool team_is_triggered(const struct team *t, const struct slot *s, const char *by_named_suffix);
-/* These write a message to `why`, or return false if there is none. team_refuses() says why a named
- * unit cannot run under the lock. team_warns() says that a unit is not guarded although it may
+const struct slot *unit_group_find(const struct unit_group *t, const char *name); /* NULL if it has no slot */
+bool unit_slot_needs_gate(const struct slot *s);
+bool unit_group_has_gate(const struct unit_group *t, const struct slot *s); /* systemd has loaded the gate */
+bool unit_group_is_triggered(const struct unit_group *t, const struct slot *s, const char *by_named_suffix);
+/* These write a message to `why`, or return false if there is none. unit_group_find_refusal() says why a named
+ * unit cannot run under the lock. unit_group_find_warning() says that a unit is not guarded although it may
  * belong to the service. */
-bool team_refuses(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
-bool team_warns(const struct team *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
+bool unit_group_find_refusal(const struct unit_group *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
+bool unit_group_find_warning(const struct unit_group *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
 
-struct team_overrides {
+struct unit_group_overrides {
     bool needs_no_barrier; /* barrier = none */
     bool is_unsupervised;  /* unsupervised = yes */
 };
 
 /* Returns true, with the reason, if a unit of the service could continue its work beside the next holder,
  * and the user has not accepted that. Call needs_plan() first. */
-bool team_is_unsafe(const struct team *t, const struct slot *s,
-                    const struct team_overrides *overrides, char why[UNIT_WHY_SIZE]);
+bool unit_group_is_unsafe(const struct unit_group *t, const struct slot *s,
+                    const struct unit_group_overrides *overrides, char why[UNIT_WHY_SIZE]);
 
 #endif

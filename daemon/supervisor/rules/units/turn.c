@@ -34,7 +34,7 @@ void turn_act(const struct turn *x, enum unit_action type)
 
 void turn_pick(const struct turn *x, const struct slot *only)
 {
-    TEAM_EACH (x->t, s) {
+    UNIT_GROUP_EACH (x->t, s) {
         s->is_picked = s == only;
     }
 }

@@ -19,7 +19,7 @@ enum {
 
 struct turn {
     struct unit_machine *a;
-    struct team *t; /* the unit group of `a` */
+    struct unit_group *t; /* the unit group of `a` */
     mono_ms now;
     const struct unit_event *in;
     struct unit_actions *out;
@@ -66,7 +66,7 @@ mono_ms stop_due(const struct unit_machine *a, mono_ms now);
 
 void standby_work(const struct turn *x);
 
-bool hold_watches(const struct team *t, const struct slot *companion);
+bool hold_watches(const struct unit_group *t, const struct slot *companion);
 void hold_begin(const struct turn *x);
 void hold_pause(const struct turn *x);
 void hold_take(const struct turn *x, enum unit_action action);

@@ -44,7 +44,7 @@ static void take_words(const char *line, bool names_all)
             m = world_unit(&w, word);
         }
         if (names_all && strchr(word, '.')) {
-            team_name(&w.agenda.team, word);
+            unit_group_add_named(&w.agenda.group, word);
         }
     }
 }
@@ -159,7 +159,7 @@ static bool ends_with_a_named_unit(const struct model *m)
             const char *other = world_get(&w.units[unit], relations[i % COUNT(relations)]);
 
             ends[unit] |=
-                unit < w.agenda.team.named || (*other && !unit_name_is(names[unit], ".target") &&
+                unit < w.agenda.group.named || (*other && !unit_name_is(names[unit], ".target") &&
                                                ends[world_unit(&w, other) - w.units]);
         }
     }
@@ -191,7 +191,7 @@ static void make_units(void)
         (void)world_unit(&w, names[i]);
         world_set(&w, &w.units[i], prng_range(&prng, 0, 4) ? "-hidden" : "hidden");
         if (i < named) {
-            team_name(&w.agenda.team, names[i]);
+            unit_group_add_named(&w.agenda.group, names[i]);
         }
     }
     for (uint64_t left = prng_range(&prng, 0, 12); left > 0; left--) {

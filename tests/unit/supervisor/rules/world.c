@@ -81,8 +81,8 @@ static bool start(struct world *w, struct model *m)
 {
     bool passes = w->is_open && !world_get(m, "skips")[0];
 
-    for (uint32_t i = 0; i < w->agenda.team.named; i++) {
-        const struct model *needed = world_unit(w, w->agenda.team.slots[i].name);
+    for (uint32_t i = 0; i < w->agenda.group.named; i++) {
+        const struct model *needed = world_unit(w, w->agenda.group.slots[i].name);
 
         passes &= !(m->needs >> i & 1) || strcmp(world_get(needed, "ActiveState"), "active") == 0;
     }
@@ -191,7 +191,7 @@ static void show(const struct world *w, const struct model *m, struct buf *out)
 static void say_picked(struct world *w, const char *verb)
 {
     say(w, verb);
-    TEAM_EACH (&w->agenda.team, s) {
+    UNIT_GROUP_EACH (&w->agenda.group, s) {
         buf_printf(&w->story, "%s%s", s->is_picked ? " " : "", s->is_picked ? s->unit.id : "");
     }
 }
@@ -221,7 +221,7 @@ static void seek(struct world *w)
 {
     for (const struct model *m = w->units; m < w->units + w->count; m++) {
         if (world_get(m, "hidden")[0] || m->gate) {
-            team_add(&w->agenda.team, m->name);
+            unit_group_add(&w->agenda.group, m->name);
         }
     }
 }
@@ -229,7 +229,7 @@ static void seek(struct world *w)
 /* True: it has changed. */
 static bool write_order(struct world *w, const struct slot *s)
 {
-    const struct team *t = &w->agenda.team;
+    const struct unit_group *t = &w->agenda.group;
     const uint32_t order = 2 * s->after + t->precedes_lock;
     struct model *m = world_unit(w, s->unit.id);
 
@@ -250,14 +250,14 @@ static bool write_order(struct world *w, const struct slot *s)
 
 static void write_gates(struct world *w, struct unit_event *out)
 {
-    const struct team *t = &w->agenda.team;
+    const struct unit_group *t = &w->agenda.group;
 
     out->has_failed = w->is_read_only;
     out->text = "cannot write the gate";
     for (struct model *m = w->units; !w->is_read_only && m < w->units + w->count; m++) {
-        const struct slot *s = team_find(t, m->name);
-        const char *gate = !s || !team_needs_gate(s) ? NULL
-                           : team_is_named(t, s)     ? GATE_OF_NAMED
+        const struct slot *s = unit_group_find(t, m->name);
+        const char *gate = !s || !unit_slot_needs_gate(s) ? NULL
+                           : unit_group_is_named(t, s)     ? GATE_OF_NAMED
                                                      : GATE_OF_COMPANION;
 
         m->needs = gate && s->is_picked ? s->needs : m->needs;
@@ -276,13 +276,13 @@ static void write_gates(struct world *w, struct unit_event *out)
 
 static void list_groups(struct world *w)
 {
-    TEAM_EACH (&w->agenda.team, s) {
+    UNIT_GROUP_EACH (&w->agenda.group, s) {
         struct model *m = s->is_guarded ? world_unit(w, s->unit.id) : NULL;
 
         for (uint32_t i = 0; m && world_get(m, "tells-its-group")[0] && i < UNIT_GROUPS; i++) {
-            if (unit_group(&s->unit, i)[0]) {
+            if (unit_cgroup(&s->unit, i)[0]) {
                 say(w, "list ");
-                buf_put_str(&w->story, unit_group(&s->unit, i));
+                buf_put_str(&w->story, unit_cgroup(&s->unit, i));
             }
         }
         if (m) {
@@ -295,7 +295,7 @@ static bool start_or_stop(struct world *w, enum unit_action chore, struct unit_e
 {
     bool ends = true;
 
-    TEAM_EACH (&w->agenda.team, s) {
+    UNIT_GROUP_EACH (&w->agenda.group, s) {
         struct model *m = s->is_picked ? world_unit(w, s->unit.id) : NULL;
         const bool is_slow = m && world_get(m, "slow")[0];
 
@@ -317,7 +317,7 @@ static bool start_or_stop(struct world *w, enum unit_action chore, struct unit_e
 
 static const struct model *first_picked(struct world *w)
 {
-    const struct slot *s = w->agenda.team.slots;
+    const struct slot *s = w->agenda.group.slots;
 
     while (!s->is_picked) {
         s++;
@@ -357,7 +357,7 @@ static bool act(struct world *w, enum unit_action chore, struct unit_event *out,
 static void kill_processes(struct world *w, enum unit_action chore)
 {
     for (struct model *m = w->units; m < w->units + w->count; m++) {
-        const struct slot *s = team_find(&w->agenda.team, m->name);
+        const struct slot *s = unit_group_find(&w->agenda.group, m->name);
 
         if (m->has_processes && (chore == UNIT_ACTION_KILL ? m->is_listed : s && s->is_picked)) {
             say(w, "kill ");
@@ -408,7 +408,7 @@ static uint32_t step(struct world *w, const struct unit_event *event)
     struct unit_event seen = *event;
 
     seen.sight = unit_machine_needs_package_state(&w->agenda, event->type) ? &w->sight : NULL;
-    TEAM_EACH (&w->agenda.team, s) {
+    UNIT_GROUP_EACH (&w->agenda.group, s) {
         s->unit.has_processes = s->is_guarded && world_unit(w, s->unit.id)->has_processes;
     }
     unit_machine_step(&w->agenda, w->now, &seen, &chores);
@@ -436,7 +436,7 @@ static bool take_turn(struct world *w)
         w->acts = false;
         event.type = act(w, action, &event, &text) ? UNIT_EVENT_ACTED : UNIT_EVENT_TIMER;
     } else if (w->looks && !w->hangs) {
-        TEAM_EACH (&w->agenda.team, s) {
+        UNIT_GROUP_EACH (&w->agenda.group, s) {
             if (s->is_asked) {
                 show(w, world_unit(w, s->name), &text);
             }
@@ -479,10 +479,10 @@ void world_run_until(struct world *w, mono_ms until)
 void world_begin(struct world *w, const struct unit_machine_settings *settings, bool has_leftovers)
 {
     buf_done(&w->story);
-    memset(w, 0, offsetof(struct world, agenda.team.slots));
+    memset(w, 0, offsetof(struct world, agenda.group.slots));
     memset(&w->now, 0, sizeof *w - offsetof(struct world, now));
     w->now = w->told_at = WORLD_EPOCH;
     w->report = (struct unit_report){.news = UNIT_REPORT_UNFIT, .until = w->now + UNIT_FIRST_REPORT_MS};
-    w->agenda.team.host = (struct unit_host){.lock = "m", .root = ""};
+    w->agenda.group.host = (struct unit_host){.lock = "m", .root = ""};
     unit_machine_init(&w->agenda, settings, has_leftovers);
 }

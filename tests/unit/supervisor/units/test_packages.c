@@ -22,7 +22,7 @@
 
 static char root[64];
 static struct packages packages;
-static struct team team;
+static struct unit_group team;
 
 static void put(const char *name, const char *text)
 {
