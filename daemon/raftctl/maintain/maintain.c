@@ -218,7 +218,7 @@ static bool hand_over(struct run *r)
 
     if (is_done) {
         ctl_note(r->ctl, "this member no longer leads");
-    } else if (r->facts.has_heir) {
+    } else if (r->facts.has_successor) {
         ctl_warn("maintain", "the leadership has not moved: %s", e.message);
         pause_for(r, SLOW_MS);
     }

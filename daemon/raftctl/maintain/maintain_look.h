@@ -37,7 +37,7 @@ uint64_t look_unsteady_wait_ms(void);
 /* Sets the facts about the cluster. While the member is drained, this also moves its locks. */
 void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f);
 /* Returns the obstacle that the member's applications pose to its departure, if any. */
-enum obstacle look_at_heirs(struct look *l, uint32_t member);
+enum obstacle observe_successors(struct look *l, uint32_t member);
 /* Adds the facts about the applications that follow the leader. Call look_at_cluster() first. */
 void look_at_applications(struct look *l, const struct maintenance *m, struct maintenance_facts *f);
 void look_begin_waiting(struct look *l, bool has_rescued);

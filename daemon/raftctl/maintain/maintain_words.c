@@ -125,7 +125,7 @@ static void put_failed(const struct look *l, struct buf *out)
              "raftctl maintain. If the cause is gone, start or restart the instance on that voter");
 }
 
-static void put_no_heir(const struct look *l, struct buf *out)
+static void put_no_successor(const struct look *l, struct buf *out)
 {
     put_outage(l, out);
     buf_put_str(
@@ -191,10 +191,10 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
                                                        [OBSTACLE_OUTAGE] = put_stranded,
                                                        [OBSTACLE_BROKEN] = put_failed,
                                                        [OBSTACLE_FAILED] = put_failed,
-                                                       [OBSTACLE_APPLICATION] = put_no_heir,
-                                                       [OBSTACLE_UNNAMED] = put_no_heir,
+                                                       [OBSTACLE_APPLICATION] = put_no_successor,
+                                                       [OBSTACLE_UNNAMED] = put_no_successor,
                                                        [OBSTACLE_NO_RIGHTS] = put_no_rights,
-                                                       [OBSTACLE_LAST_COPY] = put_no_heir,
+                                                       [OBSTACLE_LAST_COPY] = put_no_successor,
                                                        [OBSTACLE_TURN] = put_turn,
                                                        [OBSTACLE_REFUSED_START] = put_refused_start,
                                                        [OBSTACLE_BUSY] = put_busy,

@@ -140,7 +140,7 @@ void take_out_warn_of_applications(struct take_out *t)
 
     /* otherwise the removal is refused */
     if (t->machine.stops_services || !outage_of_applications(t->look)) {
-        look_put_obstacle(t->look, look_at_heirs(t->look, t->machine.member), &text);
+        look_put_obstacle(t->look, observe_successors(t->look, t->machine.member), &text);
     }
     warn_if_any(t, &text);
 }

@@ -244,7 +244,7 @@ static enum maintenance_act let_go(struct maintenance *m, const struct maintenan
         m->is_confirmed = false;
         return MAINTENANCE_HAND_OVER;
     }
-    if (f->leads && f->has_heir && !m->force) { /* so no other instance has been tried */
+    if (f->leads && f->has_successor && !m->force) { /* so no other instance has been tried */
         return retreat(m, f);
     }
     if (rechecks(m, f)) {

@@ -443,7 +443,7 @@ static struct world handed_over(struct maintenance m)
 {
     struct world w = drained(m);
 
-    w.f.leads = w.f.has_heir = true;
+    w.f.leads = w.f.has_successor = true;
     NEXT(&w, CONFIRM);
     NEXT(&w, HAND_OVER);
     w.f.leads = false;

@@ -49,7 +49,7 @@ static struct maintenance_facts facts_in(const char *line)
                                       .can_write = true,
                                       .leads = has(line, "leads"),
                                       .other_is_drained = has(line, "other-drained"),
-                                      .has_heir = has(line, "exec"),
+                                      .has_successor = has(line, "exec"),
                                       .exec = has(line, "proving")    ? EXEC_PROVING
                                               : has(line, "restarts") ? EXEC_RESTARTS
                                                                       : EXEC_LASTS,
