@@ -4,44 +4,44 @@
 
 #include "base/crc.h"
 
-struct seat seat_for(uint32_t connection, const char *user, uint8_t size)
+struct stream_slot stream_slot_for(uint32_t connection, const char *user, uint8_t size)
 {
-    return (struct seat){
-        .connection = connection % SEAT_CONNECTIONS,
-        .user = user ? (uint8_t)(1 + hash64(0, user, strlen(user)) % (SEAT_USERS - 1)) : 0,
+    return (struct stream_slot){
+        .connection = connection % STREAM_SLOT_CONNECTIONS,
+        .user = user ? (uint8_t)(1 + hash64(0, user, strlen(user)) % (STREAM_SLOT_USERS - 1)) : 0,
         .size = size};
 }
 
-static void count(struct seats *s, const struct seat *seat, uint32_t more)
+static void count(struct stream_slots *s, const struct stream_slot *slot, uint32_t more)
 {
     s->count += more;
-    s->taken[seat->rank] += more;
-    s->of_connection[seat->connection] += more;
-    s->of_user[seat->user] += seat->user && seat->rank <= SEAT_OF_LARGE_USER ? more : 0;
+    s->taken[slot->rank] += more;
+    s->of_connection[slot->connection] += more;
+    s->of_user[slot->user] += slot->user && slot->rank <= STREAM_SLOT_OF_LARGE_USER ? more : 0;
 }
 
-bool seats_take(struct seats *s, struct seat *seat, bool is_for_lock)
+bool stream_slots_take(struct stream_slots *s, struct stream_slot *slot, bool is_for_lock)
 {
-    const uint32_t own = s->of_connection[seat->connection], half = s->max / 2;
+    const uint32_t own = s->of_connection[slot->connection], half = s->max / 2;
     uint32_t counted = 0;
 
-    seat->rank = own >= half                      ? SEAT_OF_LARGE_CONNECTION
-                 : s->of_user[seat->user] >= half ? SEAT_OF_LARGE_USER
-                                                  : SEAT_PLAIN;
-    for (unsigned rank = 0; rank <= seat->rank; rank++) {
+    slot->rank = own >= half                      ? STREAM_SLOT_OF_LARGE_CONNECTION
+                 : s->of_user[slot->user] >= half ? STREAM_SLOT_OF_LARGE_USER
+                                                  : STREAM_SLOT_PLAIN;
+    for (unsigned rank = 0; rank <= slot->rank; rank++) {
         counted += s->taken[rank];
     }
     if (counted >= s->max) {
-        if (!is_for_lock || s->taken[SEAT_FOR_LOCK] >= s->max || own > s->max + half) {
+        if (!is_for_lock || s->taken[STREAM_SLOT_FOR_LOCK] >= s->max || own > s->max + half) {
             return false;
         }
-        seat->rank = SEAT_FOR_LOCK;
+        slot->rank = STREAM_SLOT_FOR_LOCK;
     }
-    count(s, seat, seat->size);
+    count(s, slot, slot->size);
     return true;
 }
 
-void seats_leave(struct seats *s, const struct seat *seat)
+void stream_slots_release(struct stream_slots *s, const struct stream_slot *slot)
 {
-    count(s, seat, 0U - seat->size);
+    count(s, slot, 0U - slot->size);
 }

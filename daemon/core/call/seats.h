@@ -11,22 +11,22 @@
 
 #include <stdint.h>
 
-enum { SEAT_CONNECTIONS = 1024, SEAT_USERS = 256 };
-enum seat_rank {
-    SEAT_PLAIN,
-    SEAT_OF_LARGE_USER,
-    SEAT_OF_LARGE_CONNECTION,
-    SEAT_FOR_LOCK,
-    SEAT_RANKS
+enum { STREAM_SLOT_CONNECTIONS = 1024, STREAM_SLOT_USERS = 256 };
+enum stream_slot_rank {
+    STREAM_SLOT_PLAIN,
+    STREAM_SLOT_OF_LARGE_USER,
+    STREAM_SLOT_OF_LARGE_CONNECTION,
+    STREAM_SLOT_FOR_LOCK,
+    STREAM_SLOT_RANKS
 };
 
-struct seats {
+struct stream_slots {
     uint32_t max;
-    uint32_t count, taken[SEAT_RANKS];
-    uint32_t of_connection[SEAT_CONNECTIONS], of_user[SEAT_USERS];
+    uint32_t count, taken[STREAM_SLOT_RANKS];
+    uint32_t of_connection[STREAM_SLOT_CONNECTIONS], of_user[STREAM_SLOT_USERS];
 };
 
-struct seat {
+struct stream_slot {
     uint16_t connection;
     uint8_t user; /* 0 if there is no user */
     uint8_t size; /* how many slots it counts as */
@@ -35,8 +35,8 @@ struct seat {
 
 /* Returns a slot for this connection and user that is not taken yet, and counts as `size` slots.
  * `user` may be NULL. */
-struct seat seat_for(uint32_t connection, const char *user, uint8_t size);
-bool seats_take(struct seats *s, struct seat *seat, bool is_for_lock);
-void seats_leave(struct seats *s, const struct seat *seat);
+struct stream_slot stream_slot_for(uint32_t connection, const char *user, uint8_t size);
+bool stream_slots_take(struct stream_slots *s, struct stream_slot *slot, bool is_for_lock);
+void stream_slots_release(struct stream_slots *s, const struct stream_slot *slot);
 
 #endif

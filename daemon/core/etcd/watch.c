@@ -370,7 +370,7 @@ static void leave(struct call *call)
  * a pause. */
 static bool may_fit_elsewhere(const struct call *call, const struct stream *s)
 {
-    return call->is_duplex && !s->has_new_watch && s->all.count < s->all.seats->max;
+    return call->is_duplex && !s->has_new_watch && s->all.count < s->all.slots->max;
 }
 
 /* Handles the stream's next request. An error ends a JSON stream, but over gRPC it only refuses

@@ -1,6 +1,6 @@
 #include "core/etcd/watchers.h"
 
-enum { SEAT_BYTES = 1024 }; /* a watch with longer bounds takes more slots */
+enum { SLOT_BYTES = 1024 }; /* a watch with longer bounds takes more slots */
 
 static int by_id(const struct watcher *a, const struct watcher *b)
 {
@@ -23,16 +23,16 @@ TREE_FUNCTIONS(watcher_ids, watcher, by_id, by_id)
 TREE_FUNCTIONS(watcher_places, watcher, by_place, by_place)
 TREE_CLEAR(watcher_ids, watcher, by_id, watcher_free)
 
-void watchers_init(struct watchers *all, struct seats *seats)
+void watchers_init(struct watchers *all, struct stream_slots *slots)
 {
-    *all = (struct watchers){.seats = seats};
+    *all = (struct watchers){.slots = slots};
     TAILQ_INIT(&all->early);
 }
 
 void watchers_done(struct watchers *all)
 {
     for (struct watcher *w = NULL; (w = watchers_each(all, w)) != NULL;) {
-        seats_leave(all->seats, &w->seat);
+        stream_slots_release(all->slots, &w->slot);
     }
     watcher_ids_clear(&all->ids);
 }
@@ -88,17 +88,17 @@ static uint32_t free_place(struct watchers *all)
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
                               struct watch_wish wish, bool is_for_lock)
 {
-    struct seat seat =
-        call_seat(call, (uint8_t)(1 + (wish.span.key_size + wish.span.end_size) / SEAT_BYTES));
+    struct stream_slot slot =
+        call_stream_slot(call, (uint8_t)(1 + (wish.span.key_size + wish.span.end_size) / SLOT_BYTES));
 
-    if (!seats_take(all->seats, &seat, is_for_lock)) {
+    if (!stream_slots_take(all->slots, &slot, is_for_lock)) {
         return NULL;
     }
     uint32_t place = free_place(all);
     wish.token = call->token + place;
     struct watch *open = watch_open(state_watches(call_state(call)), &wish);
     struct watcher *w = mem_alloc(sizeof *w);
-    *w = (struct watcher){.open = open, .id = id ? id : free_id(all), .place = place, .seat = seat};
+    *w = (struct watcher){.open = open, .id = id ? id : free_id(all), .place = place, .slot = slot};
     all->count++;
     RB_INSERT(watcher_ids, &all->ids, w);
     RB_INSERT(watcher_places, &all->places, w);
@@ -116,7 +116,7 @@ void watchers_close(struct watchers *all, struct watcher *w)
     }
     watcher_enqueue(w, NULL);
     all->count--;
-    seats_leave(all->seats, &w->seat);
+    stream_slots_release(all->slots, &w->slot);
     RB_REMOVE(watcher_ids, &all->ids, w);
     RB_REMOVE(watcher_places, &all->places, w);
     watcher_free(w);

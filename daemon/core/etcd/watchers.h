@@ -17,7 +17,7 @@ struct watcher {
     int64_t id;
     uint32_t place;     /* the lower part of its watch's token */
     uint64_t waits_for; /* the revision before its start, if the node may not have it yet; else 0 */
-    struct seat seat;
+    struct stream_slot slot;
     bool prev_kv, fragment, progress_notify;
     bool is_notice_due;
 };
@@ -26,12 +26,12 @@ struct watchers {
     RB_HEAD(watcher_ids, watcher) ids;
     RB_HEAD(watcher_places, watcher) places;
     struct watcher_queue early; /* those with `waits_for` */
-    struct seats *seats;
+    struct stream_slots *slots;
     int64_t next_id;
     uint32_t next_place, count;
 };
 
-void watchers_init(struct watchers *all, struct seats *seats);
+void watchers_init(struct watchers *all, struct stream_slots *slots);
 void watchers_done(struct watchers *all);
 /* Opens a watch on this stream. `id` has to be unused, or 0 to choose a free id. Returns NULL if
  * the node has too many watches. */

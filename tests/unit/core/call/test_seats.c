@@ -10,13 +10,13 @@
 
 enum { MAX = 10 };
 
-static struct seats seats;
-static struct seat taken[4 * MAX];
+static struct stream_slots seats;
+static struct stream_slot taken[4 * MAX];
 
 static int setup(void **unused)
 {
     (void)unused;
-    seats = (struct seats){.max = MAX};
+    seats = (struct stream_slots){.max = MAX};
     return 0;
 }
 
@@ -26,8 +26,8 @@ static uint32_t take_all(uint32_t connection, uint32_t step, const char *user, b
     const uint32_t before = seats.count;
 
     do {
-        taken[seats.count] = seat_for(connection += step, user, 1);
-    } while (seats_take(&seats, &taken[seats.count], is_for_lock));
+        taken[seats.count] = stream_slot_for(connection += step, user, 1);
+    } while (stream_slots_take(&seats, &taken[seats.count], is_for_lock));
     return seats.count - before;
 }
 
@@ -71,9 +71,9 @@ static void nothing_remains_of_seats_that_were_left(void **unused)
     (void)take_all(1, 0, "app", false);
     (void)take_all(1, 1, "app", true);
     while (seats.count > 0) {
-        seats_leave(&seats, &taken[seats.count - 1]);
+        stream_slots_release(&seats, &taken[seats.count - 1]);
     }
-    assert_memory_equal(&seats, &(struct seats){.max = MAX}, sizeof seats);
+    assert_memory_equal(&seats, &(struct stream_slots){.max = MAX}, sizeof seats);
 }
 
 int main(void)
