@@ -101,7 +101,7 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
         return;
     }
     places_note_request(c, command->kind == ADMIN_RENEWAL);
-    if (c->is_guest && shows_sidecar(command->kind, request)) {
+    if (c->is_overflow && shows_sidecar(command->kind, request)) {
         places_refuse_sidecar(c, request->id);
         return;
     }

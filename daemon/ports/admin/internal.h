@@ -20,8 +20,8 @@ enum {
     ADMIN_WATCHES_MAX = 4,     /* per connection */
     ADMIN_SMALL_INPUT = 1024,  /* bytes. Such a client may have one call beyond ADMIN_OPEN_MAX */
     ADMIN_SIDECARS_SURE = 256, /* sidecars that are accepted however few descriptors there are */
-    ADMIN_GUESTS_MAX = 256,
-    ADMIN_GUESTS_PER_UID = 64, /* overflow connections of one unprivileged user */
+    ADMIN_OVERFLOW_MAX = 256,
+    ADMIN_OVERFLOW_PER_UID = 64, /* overflow connections of one unprivileged user */
     ADMIN_USERS = 4096,   /* size of the table of counts per uid; two users may share an element */
     ADMIN_BACKLOG = 4096, /* after a restart, all sidecars connect at once */
     ADMIN_REFUSAL_SIZE = 192,
@@ -48,7 +48,7 @@ struct admin_conn {
     LIST_ENTRY(admin_conn) link;         /* admin->conns */
     TAILQ_ENTRY(admin_conn) dirty_link;  /* admin->dirty, while `dirty` */
     TAILQ_ENTRY(admin_conn) queue_link;  /* admin->queue, while `queued` */
-    TAILQ_ENTRY(admin_conn) guest_link;  /* in the list of overflow connections, while it is one */
+    TAILQ_ENTRY(admin_conn) overflow_link;  /* in the list of overflow connections, while it is one */
     LIST_ENTRY(admin_conn) stalled_link; /* admin->stalled, while `paused` or `input_ended` */
     LIST_ENTRY(admin_conn) doomed_link;  /* admin->doomed, while `doomed` */
     struct admin *admin;
@@ -58,7 +58,7 @@ struct admin_conn {
     struct credentials who;
     struct origin origin;
     bool may_change;
-    bool is_guest;
+    bool is_overflow;
     bool has_spoken; /* raftd has received data on this connection */
     bool dirty;      /* has output for admin_flush() */
     bool blocked;    /* the socket is full; write_event is set */
@@ -93,14 +93,14 @@ struct admin_call {
 };
 
 struct admin_counts {
-    uint32_t residents, guests;
+    uint32_t residents, overflow;
 };
 
 struct admin_places {
     struct client_limit limits[ADMIN_LIMITS];
     const char *advice;              /* tells the operator how to allow more sidecars */
     uint64_t descriptors;            /* client_limit_descriptors() */
-    TAILQ_HEAD(, admin_conn) guests; /* overflow connections, longest silent first */
+    TAILQ_HEAD(, admin_conn) overflow; /* overflow connections, longest silent first */
     struct admin_counts all;
     struct admin_counts of_user[ADMIN_USERS]; /* counts only unprivileged connections */
 };

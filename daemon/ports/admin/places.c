@@ -34,14 +34,14 @@ void places_init(struct admin *a, const struct admin_config *config)
     struct admin_places *p = &a->places;
     const uint32_t most = sidecars_max(config);
 
-    TAILQ_INIT(&p->guests);
+    TAILQ_INIT(&p->overflow);
     p->descriptors = client_limit_descriptors(config->descriptors);
     p->advice = most == config->sidecars_max ? raise : CLIENT_LIMIT_DESCRIPTORS;
     p->limits[ADMIN_LIMIT_SIDECARS] = (struct client_limit){"sidecars", p->advice, most, 0};
     p->limits[ADMIN_LIMIT_USER] =
         (struct client_limit){"sidecars_of_user", p->advice, most - most / 2, 0};
     p->limits[ADMIN_LIMIT_COMMANDS] = (struct client_limit){
-        "commands", "find the clients that keep so many connections (ss -xp)", ADMIN_GUESTS_MAX, 0};
+        "commands", "find the clients that keep so many connections (ss -xp)", ADMIN_OVERFLOW_MAX, 0};
     p->limits[ADMIN_LIMIT_WATCHES] =
         (struct client_limit){"watches", raise, admin_watches_max(config), 0};
 }
@@ -67,24 +67,24 @@ static void count(struct admin_conn *c, uint32_t more)
 {
     struct admin_counts *all = &c->admin->places.all, *own = counts_of_user(c);
 
-    *(c->is_guest ? &all->guests : &all->residents) += more;
-    *(c->is_guest ? &own->guests : &own->residents) += c->may_change ? 0 : more;
+    *(c->is_overflow ? &all->overflow : &all->residents) += more;
+    *(c->is_overflow ? &own->overflow : &own->residents) += c->may_change ? 0 : more;
 }
 
-static void enter(struct admin_conn *c, bool is_guest)
+static void enter(struct admin_conn *c, bool is_overflow)
 {
-    c->is_guest = is_guest;
+    c->is_overflow = is_overflow;
     count(c, 1);
-    if (is_guest) {
-        TAILQ_INSERT_TAIL(&c->admin->places.guests, c, guest_link);
+    if (is_overflow) {
+        TAILQ_INSERT_TAIL(&c->admin->places.overflow, c, overflow_link);
     }
 }
 
 void places_leave(struct admin_conn *c)
 {
     count(c, UINT32_MAX);
-    if (c->is_guest) {
-        TAILQ_REMOVE(&c->admin->places.guests, c, guest_link);
+    if (c->is_overflow) {
+        TAILQ_REMOVE(&c->admin->places.overflow, c, overflow_link);
     }
 }
 
@@ -134,7 +134,7 @@ static bool may_reside(struct admin_conn *c, bool renews)
 
 void places_note_request(struct admin_conn *c, bool renews)
 {
-    if (c->is_guest) {
+    if (c->is_overflow) {
         places_leave(c);
         enter(c, !may_reside(c, renews));
     }
@@ -173,11 +173,11 @@ static bool is_idle(const struct admin_conn *c)
 
 /* Closes the overflow connection that has been idle for the longest time, and returns false if none
  * is idle. A program may keep a connection open without ever identifying itself as a sidecar. */
-static bool dismiss_idle_guest(struct admin *a)
+static bool dismiss_idle_overflow(struct admin *a)
 {
     struct admin_conn *c;
 
-    TAILQ_FOREACH (c, &a->places.guests, guest_link) {
+    TAILQ_FOREACH (c, &a->places.overflow, overflow_link) {
         if (is_idle(c)) {
             admin_conn_dismiss(c, -RD_ETOO_LARGE,
                                "raftd has too many connections, and closed this idle one: connect "
@@ -190,31 +190,31 @@ static bool dismiss_idle_guest(struct admin *a)
 
 /* Returns the value of the limit that forbids this further overflow connection, or 0 if none
  * does. */
-static uint64_t guests_reached(struct admin_conn *c)
+static uint64_t overflow_limit_reached(struct admin_conn *c)
 {
     const uint64_t most = share_of(c, ADMIN_LIMIT_COMMANDS);
 
-    if (!c->may_change && counts_of_user(c)->guests >= ADMIN_GUESTS_PER_UID) {
-        return ADMIN_GUESTS_PER_UID;
+    if (!c->may_change && counts_of_user(c)->overflow >= ADMIN_OVERFLOW_PER_UID) {
+        return ADMIN_OVERFLOW_PER_UID;
     }
-    return c->admin->places.all.guests >= most ? most : 0;
+    return c->admin->places.all.overflow >= most ? most : 0;
 }
 
 bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE])
 {
-    const bool is_guest = !may_reside(c, false);
-    const uint64_t limit = is_guest ? guests_reached(c) : 0;
+    const bool is_overflow = !may_reside(c, false);
+    const uint64_t limit = is_overflow ? overflow_limit_reached(c) : 0;
 
     if (limit) {
         places_reach(c->admin, ADMIN_LIMIT_COMMANDS);
     }
-    if (limit && !(c->may_change && dismiss_idle_guest(c->admin))) {
+    if (limit && !(c->may_change && dismiss_idle_overflow(c->admin))) {
         (void)snprintf(why, ADMIN_REFUSAL_SIZE,
                        "%" PRIu64 " admin connections are open beyond those of sidecars, the "
                        "limit: close some first",
                        limit);
         return false;
     }
-    enter(c, is_guest);
+    enter(c, is_overflow);
     return true;
 }

@@ -119,7 +119,7 @@ static void conn_enqueue(struct admin_conn *c)
     struct admin *a = c->admin;
 
     c->queued = true;
-    if (c->is_guest && !c->has_spoken) {
+    if (c->is_overflow && !c->has_spoken) {
         TAILQ_INSERT_HEAD(&a->queue, c, queue_link);
     } else {
         TAILQ_INSERT_TAIL(&a->queue, c, queue_link);

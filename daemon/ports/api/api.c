@@ -13,7 +13,7 @@
 /* A large body or answer needs hundreds of turns, and would miss its time limit if all of them were
  * long. So while it makes progress, normal calls pause for as long as their last turn took. */
 enum { REST_MAX_MS = 100, LEVEL_RETRY_MS = 100 };
-enum { CONNECTIONS_SPARE = 1024, GUESTS_MAX = 1024 }; /* in addition to max_streams */
+enum { CONNECTIONS_SPARE = 1024, OVERFLOW_MAX = 1024 }; /* in addition to max_streams */
 enum { WATCHES_PER_STREAM = 4, WATCHES_MIN = 10000 };
 
 struct api {
@@ -164,7 +164,7 @@ static uint32_t set_limits(struct api *a, const struct api_config *port)
 {
     struct client_limit *limits = a->limits;
     const uint64_t sockets = client_limit_descriptors(port->descriptors);
-    const uint32_t guests = (uint32_t)min_u64(sockets / 8, GUESTS_MAX);
+    const uint32_t overflow = (uint32_t)min_u64(sockets / 8, OVERFLOW_MAX);
 
     limits[LIMIT_CONNECTIONS].name = "connections";
     limits[LIMIT_STREAMS] = (struct client_limit){"streams", raise_streams, port->streams_max, 0};
@@ -172,9 +172,9 @@ static uint32_t set_limits(struct api *a, const struct api_config *port)
         (struct client_limit){"watches", raise_streams, a->shared.entrance->watches.max, 0};
     limits[LIMIT_MEMORY] = (struct client_limit){
         "memory", "find the clients that send or leave unread so much", HTTP_MEMORY_MAX, 0};
-    a->sockets = sockets - guests;
+    a->sockets = sockets - overflow;
     limit_connections(a, a->sockets);
-    return guests;
+    return overflow;
 }
 
 void api_lend_descriptors(struct api *a, uint64_t count)
@@ -225,11 +225,11 @@ static int check_reach(const struct api *a, const struct api_config *config)
 
 static int open_server(struct api *a, struct event_base *base, const struct api_config *port)
 {
-    const uint32_t guests = set_limits(a, port);
+    const uint32_t overflow = set_limits(a, port);
     const struct http_server_config config = {
         .listen = port->listen,
         .connections_max = (uint32_t)a->limits[LIMIT_CONNECTIONS].value,
-        .guests_max = guests,
+        .overflow_max = overflow,
         .body_max = GATEWAY_BODY_MAX,
         /* a LavinMQ that stops sends its revocation once, on an idle connection */
         .idle_ms = UINT32_MAX,

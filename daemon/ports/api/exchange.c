@@ -81,7 +81,7 @@ void exchange_introduce(struct call *call, struct http_conn *c, struct owners *o
         return;
     }
     call->connection = (uint32_t)http_socket(c);
-    call->is_guest = !http_admits(c, method_lane(call->method) == LANE_URGENT);
+    call->is_overflow = !http_admits(c, method_lane(call->method) == LANE_URGENT);
     if (owners_has_list(owners)) {
         owners_check_listed(owners, call, http_connection_memory(c, sizeof(struct origin)),
                             http_socket(c));

@@ -167,7 +167,7 @@ void http_conn_close(struct http_conn *c)
     http_conn_rest(c);
     http_conn_time(c, false);
     http_conn_place(c, false);
-    h->admitted -= !c->is_guest;
+    h->admitted -= !c->is_overflow;
     TAILQ_REMOVE(&h->conns, c, link);
     h->conns_count--;
     h->unsent -= http_conn_unsent(c);

@@ -58,7 +58,7 @@ struct http_conn {
     mono_ms since;        /* start of the timeout; 0 if the next sweep starts it */
     mono_ms behind_since; /* since when HTTP_UNREAD_MAX bytes are unread; else 0 */
     char begin[16];       /* the first bytes of the current request */
-    bool is_ready, is_timed, is_reading, is_writing, is_guest;
+    bool is_ready, is_timed, is_reading, is_writing, is_overflow;
     bool checks_host;  /* the Host header is checked against config.host_names */
     bool is_denied;    /* http_server_take() has not allowed the client */
     bool is_full;      /* the socket accepts no more bytes now */
@@ -98,8 +98,8 @@ struct http_server {
     struct http_conns conns; /* oldest first */
     struct http_conns ready; /* connections that the next flush handles */
     struct http_conns timed; /* connections that the next sweep checks */
-    struct http_line spare, guests,
-        guest_sessions; /* the first two lists speak HTTP/1.1, or nothing yet */
+    struct http_line spare, overflow,
+        overflow_sessions; /* the first two lists speak HTTP/1.1, or nothing yet */
     uint32_t conns_count, ready_count;
     uint32_t admitted; /* connections, without the overflow connections */
     mono_ms sweep_at, swapped_at;

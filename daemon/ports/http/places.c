@@ -16,9 +16,9 @@ void http_conn_place(struct http_conn *c, bool stays)
     if (!stays || c->phase == CONN_WAITS || c->phase == CONN_STREAMS) {
         c->place = NULL;
     } else if (c->phase == CONN_HTTP2) {
-        c->place = c->is_guest ? &h->guest_sessions : NULL;
+        c->place = c->is_overflow ? &h->overflow_sessions : NULL;
     } else {
-        c->place = c->is_guest ? &h->guests : &h->spare;
+        c->place = c->is_overflow ? &h->overflow : &h->spare;
     }
     if (c->place) {
         TAILQ_INSERT_TAIL(&c->place->conns, c, placed);
@@ -30,12 +30,12 @@ bool http_admits(struct http_conn *c, bool in_any_case)
 {
     struct http_server *h = c->http;
 
-    if (c->is_guest && (in_any_case || h->admitted < h->config.connections_max + h->spare.count)) {
-        c->is_guest = false;
+    if (c->is_overflow && (in_any_case || h->admitted < h->config.connections_max + h->spare.count)) {
+        c->is_overflow = false;
         h->admitted++;
         http_conn_place(c, true);
     }
-    return !c->is_guest;
+    return !c->is_overflow;
 }
 
 struct http_conn *places_surplus(const struct http_server *h)
@@ -43,8 +43,8 @@ struct http_conn *places_surplus(const struct http_server *h)
     if (h->admitted > h->config.connections_max && h->spare.count > 0) {
         return TAILQ_FIRST(&h->spare.conns);
     }
-    bool is_over = h->conns_count > h->config.connections_max + h->config.guests_max;
-    return is_over ? TAILQ_FIRST(&h->guests.conns) : NULL;
+    bool is_over = h->conns_count > h->config.connections_max + h->config.overflow_max;
+    return is_over ? TAILQ_FIRST(&h->overflow.conns) : NULL;
 }
 
 /* Returns true if there is room for a connection that begins HTTP/2, perhaps by evicting the idle
@@ -53,17 +53,17 @@ struct http_conn *places_surplus(const struct http_server *h)
 bool places_find_for_session(struct http_conn *c, struct http_conn **instead_of)
 {
     struct http_server *h = c->http;
-    const uint32_t sessions_max = h->config.connections_max + h->config.guests_max / 4 * 3;
+    const uint32_t sessions_max = h->config.connections_max + h->config.overflow_max / 4 * 3;
 
     *instead_of = NULL;
-    if (http_admits(c, false) || h->conns_count - h->guests.count < sessions_max) {
+    if (http_admits(c, false) || h->conns_count - h->overflow.count < sessions_max) {
         return true;
     }
     if (h->now < h->swapped_at + (h->expects_clients ? SWAP_SOON_MS : SWAP_MS)) {
         return false;
     }
     h->swapped_at = h->now;
-    TAILQ_FOREACH (*instead_of, &h->guest_sessions.conns, placed) {
+    TAILQ_FOREACH (*instead_of, &h->overflow_sessions.conns, placed) {
         if (h->config.http2->is_idle((*instead_of)->session)) {
             return true;
         }

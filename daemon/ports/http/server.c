@@ -196,8 +196,8 @@ int http_server_open(struct event_base *base, const struct http_server_config *c
     TAILQ_INIT(&h->ready);
     TAILQ_INIT(&h->timed);
     TAILQ_INIT(&h->spare.conns);
-    TAILQ_INIT(&h->guests.conns);
-    TAILQ_INIT(&h->guest_sessions.conns);
+    TAILQ_INIT(&h->overflow.conns);
+    TAILQ_INIT(&h->overflow_sessions.conns);
     if (config->tls) {
         h->tunnels = tunnels_new(base, config->tls, PLAIN_ANSWER, config->http2 != NULL);
     }

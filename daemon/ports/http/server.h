@@ -6,7 +6,7 @@
  * Limits: a request is limited by `body_max` and by bounds.h.
  * If more than `connections_max` connections are open, the server closes the one of HTTP/1.1 that
  * has been idle, sending a request or reading an answer for the longest time. If there is none, up
- * to `guests_max` new ones stay as overflow connections, to which the server's user gives nothing
+ * to `overflow_max` new ones stay as overflow connections, to which the server's user gives nothing
  * long-lived. Beyond that, a new connection with HTTP/2 is refused before its handshake. From time
  * to time it replaces an idle overflow connection instead.
  * A client is also disconnected if it does not send a whole request within HTTP_REQUEST_MS, does
@@ -81,7 +81,7 @@ struct http_screen {
 
 struct http_server_config {
     struct http_listen listen;
-    uint32_t connections_max, guests_max;
+    uint32_t connections_max, overflow_max;
     uint32_t body_max;
     uint32_t idle_ms;        /* the longest time from an answer to the next request */
     struct tls_context *tls; /* for HTTPS on TCP; NULL for plain HTTP. Reference-counted */

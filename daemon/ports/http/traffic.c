@@ -293,9 +293,9 @@ struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp)
     set_event(&c->readable, &c->is_reading, !c->tunnel);
     TAILQ_INSERT_TAIL(&h->conns, c, link);
     h->conns_count++;
-    c->is_guest = h->config.guests_max && h->admitted >= h->config.connections_max;
-    h->admitted += !c->is_guest;
-    h->was_full |= c->is_guest;
+    c->is_overflow = h->config.overflow_max && h->admitted >= h->config.connections_max;
+    h->admitted += !c->is_overflow;
+    h->was_full |= c->is_overflow;
     c->checks_host = is_tcp && h->config.host_names;
     http_conn_time(c, true);
     http_conn_place(c, true);

@@ -14,7 +14,7 @@
 /* Only a guest without an open call makes room for the next one. */
 static void test_connections_are_bounded(void **state)
 {
-    enum { ALL = SIDECARS_MAX + ADMIN_GUESTS_MAX, IDLE = ALL - 7 };
+    enum { ALL = SIDECARS_MAX + ADMIN_OVERFLOW_MAX, IDLE = ALL - 7 };
     struct fixture *f = *state;
     struct client clients[ALL];
     char why[ADMIN_REFUSAL_SIZE];
@@ -47,7 +47,7 @@ static void test_connections_are_bounded(void **state)
 /* One user without rights leaves room for the next, and all of them leave room for the operator. */
 static void test_users_without_rights_share_connections(void **state)
 {
-    enum { OWN = SIDECARS_MAX / 2 + ADMIN_GUESTS_PER_UID };
+    enum { OWN = SIDECARS_MAX / 2 + ADMIN_OVERFLOW_PER_UID };
     struct fixture *f = *state;
     struct client clients[OWN];
     char why[ADMIN_REFUSAL_SIZE];

@@ -165,10 +165,10 @@ static void test_only_an_idle_guest_makes_room(void **state)
     client_close(&c);
     fixture_settle(f);
 
-    f->monitor->server->config.guests_max = 4;
+    f->monitor->server->config.overflow_max = 4;
     struct client guest = open_session(f);
     assert_false(http_admits(echo.conn, false));
-    f->monitor->server->config.guests_max = 3; /* then none is for a further session */
+    f->monitor->server->config.overflow_max = 3; /* then none is for a further session */
     echo.is_busy = true;
     c = client_open(f);
     client_send(&c, PREFACE);
