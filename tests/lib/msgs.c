@@ -184,7 +184,7 @@ void msgs_copy_raft(const struct raft_msg *from, struct raft_msg *to)
 static void share_problems(const struct peer_problems *p)
 {
     (void)blob_ref(p->findings);
-    (void)blob_ref(p->onsets);
+    (void)blob_ref(p->start_times);
     (void)blob_ref(p->services);
 }
 

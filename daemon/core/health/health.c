@@ -154,14 +154,14 @@ static size_t put_part(const char *text, struct buf *out)
 /* Returns true if this problem, or an earlier one that it replaces, has lasted beyond its delay,
  * and records that under `key`. The delays of these problems differ, and a cluster that regains its
  * quorum is no better until it has a leader. */
-static bool stays_critical(struct onsets *onsets, uint64_t key, const struct problem_draft *draft)
+static bool stays_critical(struct start_times *start_times, uint64_t key, const struct problem_draft *draft)
 {
     uint64_t age_ms;
 
-    if (draft->age_ms < problem_table[draft->code].delay_ms && !onsets_find(onsets, key, &age_ms)) {
+    if (draft->age_ms < problem_table[draft->code].delay_ms && !start_times_find(start_times, key, &age_ms)) {
         return false;
     }
-    (void)onsets_note(onsets, key, 0, true);
+    (void)start_times_record(start_times, key, 0, true);
     return true;
 }
 
@@ -184,9 +184,9 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
                                   .advice = is_electing ? ELECTION_ADVICE : NULL};
     struct buf text = BUF_INIT;
 
-    if (list->onsets) {
-        draft.age_ms = onsets_note(list->onsets, key, 0, true);
-        draft.lasted_ms = stays_critical(list->onsets, ~key, &draft) ? UINT64_MAX : draft.age_ms;
+    if (list->start_times) {
+        draft.age_ms = start_times_record(list->start_times, key, 0, true);
+        draft.lasted_ms = stays_critical(list->start_times, ~key, &draft) ? UINT64_MAX : draft.age_ms;
     }
     if (problem_table[code].kind == SUBJECT_MEMBER) {
         draft.subject = problem_subject(f->name);

@@ -1,13 +1,13 @@
 #include "core/health/onsets.h"
 
-enum { ONSETS_MAX = 8192 }; /* far above what a scan finds; limits only received entries */
+enum { START_TIMES_MAX = 8192 }; /* far above what a scan finds; limits only received entries */
 
-void onsets_done(struct onsets *o)
+void start_times_done(struct start_times *o)
 {
     mem_free(o->items);
 }
 
-static struct onset *find(const struct onsets *o, uint64_t key)
+static struct start_time *find(const struct start_times *o, uint64_t key)
 {
     for (uint32_t i = 0; i < o->count; i++) {
         if (o->items[i].key == key) {
@@ -17,49 +17,49 @@ static struct onset *find(const struct onsets *o, uint64_t key)
     return NULL;
 }
 
-static struct onset *find_or_add(struct onsets *o, uint64_t key, int64_t since)
+static struct start_time *find_or_add(struct start_times *o, uint64_t key, int64_t since)
 {
-    struct onset *found = find(o, key);
+    struct start_time *found = find(o, key);
 
     if (found) {
         return found;
     }
     o->items = mem_grow(o->items, o->count, &o->capacity, sizeof *o->items);
-    o->items[o->count] = (struct onset){.key = key, .since = since};
+    o->items[o->count] = (struct start_time){.key = key, .since = since};
     return &o->items[o->count++];
 }
 
-static uint64_t age_of(const struct onset *onset, uint64_t now)
+static uint64_t age_of(const struct start_time *entry, uint64_t now)
 {
-    return onset->since < (int64_t)now ? (uint64_t)((int64_t)now - onset->since) : 0;
+    return entry->since < (int64_t)now ? (uint64_t)((int64_t)now - entry->since) : 0;
 }
 
-void onsets_begin_look(struct onsets *o, uint64_t now)
+void start_times_begin_scan(struct start_times *o, uint64_t now)
 {
     o->look++;
     o->now = now;
 }
 
-uint64_t onsets_note(struct onsets *o, uint64_t key, uint64_t age_ms, bool is_local)
+uint64_t start_times_record(struct start_times *o, uint64_t key, uint64_t age_ms, bool is_local)
 {
     const int64_t since = (int64_t)o->now - (int64_t)age_ms;
-    struct onset *onset = find_or_add(o, key, since);
+    struct start_time *entry = find_or_add(o, key, since);
 
-    onset->since = o->has_new_leader && since < onset->since ? since : onset->since;
-    onset->look = o->look;
-    onset->is_local = is_local;
-    return age_of(onset, o->now);
+    entry->since = o->has_new_leader && since < entry->since ? since : entry->since;
+    entry->look = o->look;
+    entry->is_local = is_local;
+    return age_of(entry, o->now);
 }
 
-bool onsets_find(const struct onsets *o, uint64_t key, uint64_t *age_ms)
+bool start_times_find(const struct start_times *o, uint64_t key, uint64_t *age_ms)
 {
-    const struct onset *onset = find(o, key);
+    const struct start_time *entry = find(o, key);
 
-    *age_ms = onset ? age_of(onset, o->now) : 0;
-    return onset != NULL;
+    *age_ms = entry ? age_of(entry, o->now) : 0;
+    return entry != NULL;
 }
 
-void onsets_end_look(struct onsets *o, bool is_whole)
+void start_times_end_scan(struct start_times *o, bool is_whole)
 {
     uint32_t kept = 0;
 
@@ -73,39 +73,39 @@ void onsets_end_look(struct onsets *o, bool is_whole)
     o->first_at = o->first_at ? o->first_at : o->whole_at;
 }
 
-struct blob *onsets_tell(const struct onsets *o, uint64_t now)
+struct blob *start_times_send(const struct start_times *o, uint64_t now)
 {
-    struct told_onset told[ONSETS_TOLD_MAX];
+    struct sent_start_time told[START_TIMES_SENT_MAX];
     uint32_t count = 0;
 
-    for (uint32_t i = 0; i < o->count && count < ONSETS_TOLD_MAX; i++) {
+    for (uint32_t i = 0; i < o->count && count < START_TIMES_SENT_MAX; i++) {
         if (o->items[i].look && !o->items[i].is_local) {
-            told[count++] = (struct told_onset){o->items[i].key, age_of(&o->items[i], now)};
+            told[count++] = (struct sent_start_time){o->items[i].key, age_of(&o->items[i], now)};
         }
     }
     return count ? blob_copy(told, count * sizeof *told) : NULL;
 }
 
-void onsets_take(struct onsets *o, const struct blob *told, uint64_t now, bool is_of_leader)
+void start_times_merge(struct start_times *o, const struct blob *told, uint64_t now, bool is_of_leader)
 {
     enum { JITTER_MS = 200 }; /* messages take time, and a shown time should not wander */
 
-    for (size_t i = 0; told && i < told->size / sizeof(struct told_onset); i++) {
-        const struct told_onset *t = (const struct told_onset *)(const void *)told->data + i;
+    for (size_t i = 0; told && i < told->size / sizeof(struct sent_start_time); i++) {
+        const struct sent_start_time *t = (const struct sent_start_time *)(const void *)told->data + i;
         const int64_t since = (int64_t)now - (int64_t)t->age_ms;
 
-        if (o->count >= ONSETS_MAX ||
+        if (o->count >= START_TIMES_MAX ||
             !(is_of_leader || !o->first_at || since + JITTER_MS < (int64_t)o->first_at)) {
             continue;
         }
-        struct onset *onset = find_or_add(o, t->key, since);
+        struct start_time *entry = find_or_add(o, t->key, since);
         /* A leader passes the time on at once, together with the records from the same follower. */
-        if (!is_of_leader && !onset->look) {
-            onset->look = o->look ? o->look : 1;
+        if (!is_of_leader && !entry->look) {
+            entry->look = o->look ? o->look : 1;
         }
-        if (since + JITTER_MS < onset->since ||
-            (is_of_leader && !o->has_new_leader && since - JITTER_MS > onset->since)) {
-            onset->since = since;
+        if (since + JITTER_MS < entry->since ||
+            (is_of_leader && !o->has_new_leader && since - JITTER_MS > entry->since)) {
+            entry->since = since;
         }
     }
 }

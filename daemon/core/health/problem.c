@@ -273,10 +273,10 @@ static uint64_t key_of(const struct problem_draft *draft)
 
 static uint64_t age_of(const struct problem_list *list, const struct problem_draft *draft)
 {
-    if (draft->has_own_times || !list->onsets) {
+    if (draft->has_own_times || !list->start_times) {
         return draft->age_ms;
     }
-    return onsets_note(list->onsets, key_of(draft), draft->age_ms,
+    return start_times_record(list->start_times, key_of(draft), draft->age_ms,
                        problem_table[draft->code].flags & PROBLEM_LOCAL);
 }
 
@@ -294,8 +294,8 @@ static bool is_planned(const struct problem_list *list, const struct problem_dra
          draft->other_member != context->maintained)) {
         return false;
     }
-    if (list->onsets) {
-        (void)onsets_find(list->onsets, key_of(draft), &known_ms);
+    if (list->start_times) {
+        (void)start_times_find(list->start_times, key_of(draft), &known_ms);
     }
     return max_u64(known_ms, draft->age_ms) <= context->maintenance_ms + SLACK_MS;
 }

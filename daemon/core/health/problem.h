@@ -1,7 +1,7 @@
 /* problem.h - the list of what is wrong with a cluster. Each view prints this list, and health.h
  * derives the overall status from it. problem_codes.h has the table of all problems.
  *
- * Pure. Threads: any. Ownership: plain data, which borrows only `onsets` and `overflow`. */
+ * Pure. Threads: any. Ownership: plain data, which borrows only `start_times` and `overflow`. */
 #ifndef RAFTD_CORE_HEALTH_PROBLEM_H
 #define RAFTD_CORE_HEALTH_PROBLEM_H
 
@@ -100,7 +100,7 @@ struct problem_context {
 struct problem_list {
     /* The caller sets these, and calls problem_list_clear(): */
     struct problem_overflow *overflow; /* may be NULL */
-    struct onsets *onsets;             /* if NULL, each problem is as old as its draft says */
+    struct start_times *start_times;             /* if NULL, each problem is as old as its draft says */
     bool hides_locks;                  /* hide the names of locks and jobs */
     bool is_partial; /* there is no leader's report, so services and findings are missing */
 

@@ -24,7 +24,7 @@ const char *peer_disk_text(enum peer_disk disk)
 static void problems_done(struct peer_problems *p)
 {
     blob_unref(blob_take(&p->findings));
-    blob_unref(blob_take(&p->onsets));
+    blob_unref(blob_take(&p->start_times));
     blob_unref(blob_take(&p->services));
 }
 

@@ -45,7 +45,7 @@ static void note_maintenance(const struct look *l, struct problem_context *out)
 
     /* Without a leader, the absence of that member may be the reason why there is none. */
     if (member && !l->list->is_partial) {
-        out->maintenance_ms = onsets_note(l->list->onsets, key_of("maintenance", member), 0, false);
+        out->maintenance_ms = start_times_record(l->list->start_times, key_of("maintenance", member), 0, false);
         out->maintained = out->maintenance_ms < MAINTENANCE_MS ? member : 0;
     }
 }
@@ -60,10 +60,10 @@ static bool is_new_cluster(const struct look *l)
     uint64_t age_ms;
 
     planned->has_seen_formation |= has_just_formed;
-    if ((!onsets_find(l->list->onsets, key, &age_ms) && !has_just_formed) || age_ms >= SETUP_MS) {
+    if ((!start_times_find(l->list->start_times, key, &age_ms) && !has_just_formed) || age_ms >= SETUP_MS) {
         return false;
     }
-    (void)onsets_note(l->list->onsets, key, 0, false);
+    (void)start_times_record(l->list->start_times, key, 0, false);
     return true;
 }
 

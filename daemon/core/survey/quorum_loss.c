@@ -30,9 +30,9 @@ void quorum_loss_begin_look(const struct look *l)
         return;
     }
     /* If the leader is an old one, the other members have had a quorum all the time. */
-    const bool was_cut_off = loss->missed_at && !l->list->onsets->has_new_leader;
+    const bool was_cut_off = loss->missed_at && !l->list->start_times->has_new_leader;
 
-    if (was_cut_off || !onsets_find(l->list->onsets, key_of_loss(), &age_ms)) {
+    if (was_cut_off || !start_times_find(l->list->start_times, key_of_loss(), &age_ms)) {
         loss->elected_at = 0;
     } else if (!loss->elected_at) {
         loss->elected_at = l->in->now - min_u64(l->leader_ms, l->in->now - 1);
@@ -49,7 +49,7 @@ static void note_loss(const struct look *l)
 
     PROBLEM_EACH (p, l->list) {
         if (p->code == PROBLEM_NO_QUORUM && p->has_lasted && is_missing) {
-            (void)onsets_note(l->list->onsets, key_of_loss(), p->age_ms, false);
+            (void)start_times_record(l->list->start_times, key_of_loss(), p->age_ms, false);
             l->survey->quorum_loss = (struct survey_quorum_loss){.missed_at = l->in->now};
         }
     }
@@ -82,8 +82,8 @@ static void find_recovery(const struct look *l)
                   "whose holder has stopped moves when its TTL has passed."};
 
     /* A new leader may have yet to hear which services have stopped. */
-    if (count || l->list->onsets->has_new_leader) {
-        draft.age_ms = onsets_note(l->list->onsets, key_of_loss(), 0, false);
+    if (count || l->list->start_times->has_new_leader) {
+        draft.age_ms = start_times_record(l->list->start_times, key_of_loss(), 0, false);
     }
     if (count) {
         problem_add(l->list, &draft, "the cluster had lost its quorum, and %s %s not up again yet",

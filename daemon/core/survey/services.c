@@ -21,7 +21,7 @@ uint64_t outage_unled_ms(const struct look *l)
 {
     uint64_t age_ms;
 
-    (void)onsets_find(l->list->onsets, key_of_term(0), &age_ms);
+    (void)start_times_find(l->list->start_times, key_of_term(0), &age_ms);
     return age_ms;
 }
 
@@ -83,8 +83,8 @@ static void resume(const struct look *l, struct service_status *s)
 {
     uint64_t age_ms;
 
-    if (onsets_find(l->list->onsets, ~s->key, &age_ms) && age_ms >= SERVICE_CRITICAL_MS &&
-        onsets_find(l->list->onsets, s->key, &age_ms)) {
+    if (start_times_find(l->list->start_times, ~s->key, &age_ms) && age_ms >= SERVICE_CRITICAL_MS &&
+        start_times_find(l->list->start_times, s->key, &age_ms)) {
         service_note_outage(s, age_ms, look_time(l));
     }
     for (struct resumed_outage *o = l->survey->resumed; o < l->survey->resumed + PROBLEMS_MAX;
@@ -101,10 +101,10 @@ static void resume(const struct look *l, struct service_status *s)
 
 void services_begin_look(struct look *l)
 {
-    struct onsets *onsets = l->list->onsets;
+    struct start_times *start_times = l->list->start_times;
 
     if (!l->list->is_partial) {
-        l->leader_ms = onsets_note(onsets, key_of_term(l->public.term), 0, false);
+        l->leader_ms = start_times_record(start_times, key_of_term(l->public.term), 0, false);
         expire_resumed(l);
         find_change(l);
         l->services->polls++;
@@ -112,7 +112,7 @@ void services_begin_look(struct look *l)
             l->services->began_at = look_time(l) - (service_time)l->unled_ms;
         }
     }
-    onsets->has_new_leader = l->leader_ms < OUTAGE_NEW_LEADER_MS;
+    start_times->has_new_leader = l->leader_ms < OUTAGE_NEW_LEADER_MS;
 }
 
 void services_end_look(const struct look *l)
@@ -261,7 +261,7 @@ static void warn_of_no_standby(const struct look *l, const struct problem_draft 
 {
     uint64_t age_ms;
     const bool is_open =
-        onsets_find(l->list->onsets, problem_key(draft->code, draft->subject, 0), &age_ms);
+        start_times_find(l->list->start_times, problem_key(draft->code, draft->subject, 0), &age_ms);
 
     if (!draft->is_minor && (needs_one || (is_open && age_ms < STANDBY_MEMORY_MS))) {
         problem_add(l->list, draft, "the %s %s has no standby", kind_of(draft),
@@ -287,7 +287,7 @@ void services_check_standbys(const struct look *l, const struct service_record *
     } else if (l->members->count > 1 && count == r->standbys_count) {
         draft.has_own_times = true; /* no restart is under way, so the warning needs no delay */
         draft.age_ms =
-            onsets_note(l->list->onsets, problem_key(draft.code, draft.subject, 0), 0, false);
+            start_times_record(l->list->start_times, problem_key(draft.code, draft.subject, 0), 0, false);
         draft.lasted_ms = UINT64_MAX;
         if (explains_standby) {
             draft.cause = &failure->cause;

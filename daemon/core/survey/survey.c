@@ -92,15 +92,15 @@ void survey_look(struct survey *survey, struct node *node, const struct survey_i
     out->applications_down = 0;
     l.list->overflow = &survey->overflow;
     problem_list_clear(l.list);
-    l.list->onsets = node_onsets(node);
+    l.list->start_times = node_problem_start_times(node);
     l.list->hides_locks = in->hides_locks;
     l.list->is_partial =
         !out->members.by || !l.public.leader || l.public.is_behind || l.public.is_cut_off;
-    onsets_begin_look(l.list->onsets, in->now);
+    start_times_begin_scan(l.list->start_times, in->now);
     services_begin_look(&l);
     planned_begin_look(&l);
     quorum_loss_begin_look(&l);
     judge(&l, line);
-    onsets_end_look(l.list->onsets, !l.list->is_partial);
+    start_times_end_scan(l.list->start_times, !l.list->is_partial);
     services_end_look(&l);
 }

@@ -9,7 +9,7 @@ struct problems_memory {
     Raftd__Peer__Problems m;
     struct peer_finding findings[PEER_FINDINGS_MAX];
     Raftd__Peer__Finding packed[PEER_FINDINGS_MAX], *pointers[PEER_FINDINGS_MAX];
-    uint64_t keys[ONSETS_TOLD_MAX], ages[ONSETS_TOLD_MAX];
+    uint64_t keys[START_TIMES_SENT_MAX], ages[START_TIMES_SENT_MAX];
     Raftd__Peer__Services services;
     Raftd__Peer__Service *service_pointers[SERVICES_SENT_MAX];
     struct service_memory {
@@ -98,7 +98,7 @@ static void finding_encode(struct peer_finding *f, Raftd__Peer__Finding *m)
 
 Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_t *room)
 {
-    if (!p->findings && !p->onsets && !p->services) {
+    if (!p->findings && !p->start_times && !p->services) {
         return NULL;
     }
     struct problems_memory *memory = mem_alloc(sizeof *memory);
@@ -109,19 +109,19 @@ Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_
     m->n_findings = p->findings ? p->findings->size / sizeof(struct peer_finding) : 0;
     m->keys = memory->keys;
     m->ages_ms = memory->ages;
-    m->n_keys = m->n_ages_ms = p->onsets ? p->onsets->size / sizeof(struct told_onset) : 0;
-    rd_assert(m->n_findings <= PEER_FINDINGS_MAX && m->n_keys <= ONSETS_TOLD_MAX);
+    m->n_keys = m->n_ages_ms = p->start_times ? p->start_times->size / sizeof(struct sent_start_time) : 0;
+    rd_assert(m->n_findings <= PEER_FINDINGS_MAX && m->n_keys <= START_TIMES_SENT_MAX);
     for (size_t i = 0; i < m->n_findings; i++) {
         memory->findings[i] = ((const struct peer_finding *)(const void *)p->findings->data)[i];
         m->findings[i] = &memory->packed[i];
         finding_encode(&memory->findings[i], m->findings[i]);
     }
-    for (size_t i = 0; p->onsets && i < m->n_keys; i++) {
-        const struct told_onset *onset =
-            (const struct told_onset *)(const void *)p->onsets->data + i;
+    for (size_t i = 0; p->start_times && i < m->n_keys; i++) {
+        const struct sent_start_time *start_time =
+            (const struct sent_start_time *)(const void *)p->start_times->data + i;
 
-        m->keys[i] = onset->key;
-        m->ages_ms[i] = onset->age_ms;
+        m->keys[i] = start_time->key;
+        m->ages_ms[i] = start_time->age_ms;
     }
     m->services = p->services ? services_encode(p->services, memory) : NULL;
     const size_t size = raftd__peer__problems__get_packed_size(m);
@@ -154,17 +154,17 @@ static struct blob *findings_decode(const Raftd__Peer__Problems *m)
     return count ? blob_copy(findings, count * sizeof *findings) : NULL;
 }
 
-static struct blob *onsets_decode(const Raftd__Peer__Problems *m)
+static struct blob *start_times_decode(const Raftd__Peer__Problems *m)
 {
-    struct told_onset onsets[ONSETS_TOLD_MAX];
+    struct sent_start_time start_times[START_TIMES_SENT_MAX];
     uint32_t count = 0;
 
-    for (size_t i = 0; i < m->n_keys && i < m->n_ages_ms && count < ONSETS_TOLD_MAX; i++) {
+    for (size_t i = 0; i < m->n_keys && i < m->n_ages_ms && count < START_TIMES_SENT_MAX; i++) {
         if (is_age(m->ages_ms[i])) {
-            onsets[count++] = (struct told_onset){m->keys[i], m->ages_ms[i]};
+            start_times[count++] = (struct sent_start_time){m->keys[i], m->ages_ms[i]};
         }
     }
-    return count ? blob_copy(onsets, count * sizeof *onsets) : NULL;
+    return count ? blob_copy(start_times, count * sizeof *start_times) : NULL;
 }
 
 static void service_decode(const Raftd__Peer__Service *m, struct service_status *s)
@@ -228,6 +228,6 @@ struct peer_problems peer_problems_decode(const Raftd__Peer__Problems *m)
     if (!m) {
         return (struct peer_problems){0};
     }
-    return (struct peer_problems){findings_decode(m), onsets_decode(m),
+    return (struct peer_problems){findings_decode(m), start_times_decode(m),
                                   services_decode(m->services)};
 }

@@ -134,7 +134,7 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
     /* A leader's report may arrive after its handover to this node. The start times in it are still
      * valid. */
     if (p->term == n->offer.term && p->term + 1 == view.term) {
-        onsets_take(&n->findings.onsets, p->problems.onsets, n->now, true);
+        start_times_merge(&n->findings.start_times, p->problems.start_times, n->now, true);
     }
     if (view.state == RAFT_LEADER || from != leader_now(n, &view)) {
         return; /* from an earlier leader */

@@ -11,7 +11,7 @@
 void findings_free(struct node *n)
 {
     mem_free(n->findings.items);
-    onsets_done(&n->findings.onsets);
+    start_times_done(&n->findings.start_times);
     services_done(&n->findings.services);
 }
 
@@ -25,9 +25,9 @@ struct service_table *node_edit_services(struct node *n)
     return &n->findings.services;
 }
 
-struct onsets *node_onsets(struct node *n)
+struct start_times *node_problem_start_times(struct node *n)
 {
-    return &n->findings.onsets;
+    return &n->findings.start_times;
 }
 
 static struct peer_finding *find(const struct node *n, raft_id member, enum problem_code code)
@@ -144,7 +144,7 @@ struct peer_problems findings_tell(const struct node *n)
     }
     return (struct peer_problems){
         count ? blob_copy(told, count * sizeof *told) : NULL,
-        onsets_tell(&n->findings.onsets, n->now),
+        start_times_send(&n->findings.start_times, n->now),
         sends_services ? services_send(&n->findings.services, (service_time)n->now) : NULL};
 }
 
@@ -178,7 +178,7 @@ void findings_take(struct node *n, raft_id from, const struct peer_problems *tol
         }
     }
     if (is_report || view_of(n).state == RAFT_LEADER) {
-        onsets_take(&n->findings.onsets, told->onsets, n->now, is_report);
+        start_times_merge(&n->findings.start_times, told->start_times, n->now, is_report);
     }
     if (is_report) {
         services_adopt(&n->findings.services, told->services, (service_time)n->now);

@@ -14,7 +14,7 @@ struct findings {
     struct peer_finding *items;
     uint32_t count, capacity;
     bool has_news; /* this node's own findings have changed since it last reported them */
-    struct onsets onsets;
+    struct start_times start_times;
     struct service_table services;
 };
 

@@ -20,29 +20,29 @@ static void add(struct problem_list *list, enum problem_code code, const char *s
 }
 
 /* One look that finds only this problem. */
-static const struct problem *look(struct onsets *onsets, uint64_t now, enum problem_code code)
+static const struct problem *look(struct start_times *onsets, uint64_t now, enum problem_code code)
 {
     static struct problem_list list;
 
-    list = (struct problem_list){.onsets = onsets};
-    onsets_begin_look(onsets, now);
+    list = (struct problem_list){.start_times = onsets};
+    start_times_begin_scan(onsets, now);
     add(&list, code, "a", false);
-    onsets_end_look(onsets, true);
+    start_times_end_scan(onsets, true);
     return list.count ? list.items : NULL;
 }
 
-static void tell(const struct onsets *from, uint64_t sent, struct onsets *to, uint64_t now,
+static void tell(const struct start_times *from, uint64_t sent, struct start_times *to, uint64_t now,
                  bool is_of_leader)
 {
-    struct blob *told = onsets_tell(from, sent);
+    struct blob *told = start_times_send(from, sent);
 
-    onsets_take(to, told, now, is_of_leader);
+    start_times_merge(to, told, now, is_of_leader);
     blob_unref(told);
 }
 
 static void a_problem_has_its_severity_after_its_delay(void **state)
 {
-    struct onsets o = {0};
+    struct start_times o = {0};
 
     (void)state;
     assert_null(look(&o, 1000, PROBLEM_LOCK_DOWN));
@@ -52,30 +52,30 @@ static void a_problem_has_its_severity_after_its_delay(void **state)
     assert_int_equal(look(&o, 12000, PROBLEM_APPLICATION_DOWN)->severity, SEVERITY_WARNING);
     assert_int_equal(look(&o, 22000, PROBLEM_APPLICATION_DOWN)->severity, SEVERITY_CRITICAL);
     assert_null(look(&o, 23000, PROBLEM_LOCK_DOWN)); /* it had ended */
-    onsets_done(&o);
+    start_times_done(&o);
 }
 
 static void a_look_without_a_leader_ends_only_local_conditions(void **state)
 {
-    struct onsets o = {0};
+    struct start_times o = {0};
     uint64_t age_ms;
 
     (void)state;
-    onsets_begin_look(&o, 1000);
-    (void)onsets_note(&o, 1, 5000, false); /* from before this clock began */
-    (void)onsets_note(&o, 2, 0, true);
-    onsets_end_look(&o, true);
-    onsets_begin_look(&o, 2000);
-    onsets_end_look(&o, false);
-    assert_true(onsets_find(&o, 1, &age_ms));
+    start_times_begin_scan(&o, 1000);
+    (void)start_times_record(&o, 1, 5000, false); /* from before this clock began */
+    (void)start_times_record(&o, 2, 0, true);
+    start_times_end_scan(&o, true);
+    start_times_begin_scan(&o, 2000);
+    start_times_end_scan(&o, false);
+    assert_true(start_times_find(&o, 1, &age_ms));
     assert_int_equal(age_ms, 6000);
-    assert_false(onsets_find(&o, 2, &age_ms));
-    onsets_done(&o);
+    assert_false(start_times_find(&o, 2, &age_ms));
+    start_times_done(&o);
 }
 
 static void the_time_of_the_leader_counts(void **state)
 {
-    struct onsets leader = {0}, cut_off = {0}, restarted = {0};
+    struct start_times leader = {0}, cut_off = {0}, restarted = {0};
 
     (void)state;
     (void)look(&cut_off, 1000, PROBLEM_JOB_FAILED);
@@ -90,9 +90,9 @@ static void the_time_of_the_leader_counts(void **state)
     (void)look(&restarted, 100, PROBLEM_JOB_FAILED);
     tell(&cut_off, 80000, &restarted, 200, false);
     assert_int_equal(look(&restarted, 200, PROBLEM_JOB_FAILED)->age_ms, 20000);
-    onsets_done(&leader);
-    onsets_done(&cut_off);
-    onsets_done(&restarted);
+    start_times_done(&leader);
+    start_times_done(&cut_off);
+    start_times_done(&restarted);
 }
 
 static void names_without_rights_push_nothing_out(void **state)
@@ -150,16 +150,16 @@ static void the_advice_can_be_pasted(void **state)
 /* Otherwise a member that was down gets the outages of a lost quorum before it learns of that loss. */
 static void a_new_leader_passes_on_the_times_of_a_follower_before_its_next_look(void **state)
 {
-    struct onsets survivor = {}, leader = {}, follower = {};
+    struct start_times survivor = {}, leader = {}, follower = {};
 
     (void)state;
     (void)look(&survivor, 1000, PROBLEM_LOCK_DOWN);
     tell(&survivor, 21000, &leader, 21000, false);
     tell(&leader, 21000, &follower, 21000, true);
     assert_int_equal(look(&follower, 21000, PROBLEM_LOCK_DOWN)->age_ms, 20000);
-    onsets_done(&survivor);
-    onsets_done(&leader);
-    onsets_done(&follower);
+    start_times_done(&survivor);
+    start_times_done(&leader);
+    start_times_done(&follower);
 }
 
 static void a_maintenance_hides_only_what_it_causes(void **state)

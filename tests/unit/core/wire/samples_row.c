@@ -120,10 +120,10 @@ static struct blob *sample_services(struct prng *p)
 struct peer_problems sample_problems(struct prng *p)
 {
     struct peer_finding findings[PEER_FINDINGS_MAX];
-    struct told_onset onsets[ONSETS_TOLD_MAX];
+    struct sent_start_time onsets[START_TIMES_SENT_MAX];
     const bool has_many = prng_chance(p, 20000);
     const size_t count = prng_range(p, 0, has_many ? PEER_FINDINGS_MAX + 1 : 2);
-    const size_t ages = prng_range(p, 0, has_many ? ONSETS_TOLD_MAX + 1 : 2);
+    const size_t ages = prng_range(p, 0, has_many ? START_TIMES_SENT_MAX + 1 : 2);
 
     memset(findings, 0, sizeof findings);
     for (size_t i = 0; i < count; i++) {
@@ -133,7 +133,7 @@ struct peer_problems sample_problems(struct prng *p)
         memset(findings[i].detail, 'x', prng_range(p, 0, PEER_DETAIL_SIZE));
     }
     for (size_t i = 0; i < ages; i++) {
-        onsets[i] = (struct told_onset){prng_range(p, 0, UINT64_MAX), prng_range(p, 0, 1ULL << 42)};
+        onsets[i] = (struct sent_start_time){prng_range(p, 0, UINT64_MAX), prng_range(p, 0, 1ULL << 42)};
     }
     return (struct peer_problems){count ? blob_copy(findings, count * sizeof *findings) : NULL,
                                   ages ? blob_copy(onsets, ages * sizeof *onsets) : NULL,
@@ -143,7 +143,7 @@ struct peer_problems sample_problems(struct prng *p)
 void assert_problems_equal(const struct peer_problems *a, const struct peer_problems *b)
 {
     assert_blob_equal(a->findings, b->findings);
-    assert_blob_equal(a->onsets, b->onsets);
+    assert_blob_equal(a->start_times, b->start_times);
     assert_blob_equal(a->services, b->services);
 }
 
