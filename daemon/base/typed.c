@@ -225,8 +225,8 @@ static void put_quoted(const char *value, size_t size, struct buf *out)
     buf_done(&copy);
 }
 
-static void doubt_reading(const char *text, unsigned how, const struct reading *r,
-                          struct buf *doubt)
+static void warn_of_ambiguity(const char *text, unsigned how, const struct reading *r,
+                          struct buf *warning)
 {
     const bool has_quote = r->value == text && quotes_at(text);
 
@@ -234,19 +234,19 @@ static void doubt_reading(const char *text, unsigned how, const struct reading *
         return;
     }
     if (how & TYPED_SECRET) {
-        buf_printf(doubt, "is read with its %s; put one pair of %s around all of it",
+        buf_printf(warning, "is read with its %s; put one pair of %s around all of it",
                    has_quote ? "quotes" : "comment sign", has_quote ? "other quotes" : "quotes");
     } else {
-        buf_put_str(doubt, "is read as ");
-        put_quoted(r->value, r->size, doubt);
-        buf_put_str(doubt, "; put these quotes around it");
+        buf_put_str(warning, "is read as ");
+        put_quoted(r->value, r->size, warning);
+        buf_put_str(warning, "; put these quotes around it");
     }
     if (r->unclear) {
-        buf_printf(doubt, ", or a blank after the %c if it begins a comment", *r->unclear);
+        buf_printf(warning, ", or a blank after the %c if it begins a comment", *r->unclear);
     }
 }
 
-void typed_doubt_placeholder(const char *value, struct buf *doubt)
+void typed_warn_of_placeholder(const char *value, struct buf *warning)
 {
     static const struct {
         const char *pattern, *shown;
@@ -262,7 +262,7 @@ void typed_doubt_placeholder(const char *value, struct buf *doubt)
 
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         if (fnmatch(kinds[i].pattern, value, 0) == 0) {
-            buf_printf(doubt,
+            buf_printf(warning,
                        "has a placeholder, %s, which is not replaced; write the text that it "
                        "stands for",
                        kinds[i].shown);
@@ -300,9 +300,9 @@ static bool is_in_use(char *text, const struct reading *r)
     return size != r->size && access(text, F_OK) == 0 && !is_empty_directory(text);
 }
 
-static void doubt_path(const char *text, const struct reading *r, struct buf *doubt)
+static void warn_of_path(const char *text, const struct reading *r, struct buf *warning)
 {
-    buf_printf(doubt,
+    buf_printf(warning,
                "\"%.300s\" exists and is used, quotes and comment included; "
                "stop raftd, rename it to \"%.*s\" and start raftd again",
                text, (int)min_u64(r->size, 300), r->value);
@@ -310,7 +310,7 @@ static void doubt_path(const char *text, const struct reading *r, struct buf *do
 
 /* ---- Reading and writing ---- */
 
-char *typed_read(char *text, unsigned how, struct buf *doubt)
+char *typed_read(char *text, unsigned how, struct buf *warning)
 {
     if (how & TYPED_PATH && how & TYPED_ARGUMENT && access(text, F_OK) == 0) {
         return text; /* the shell passed these blanks on purpose */
@@ -319,13 +319,13 @@ char *typed_read(char *text, unsigned how, struct buf *doubt)
     const struct reading r = read_text(text, how);
 
     if (how & TYPED_PATH && is_in_use(text, &r)) {
-        if (doubt) {
-            doubt_path(text, &r, doubt);
+        if (warning) {
+            warn_of_path(text, &r, warning);
         }
         return text;
     }
-    if (doubt && how & TYPED_TEXT) {
-        doubt_reading(text, how, &r, doubt);
+    if (warning && how & TYPED_TEXT) {
+        warn_of_ambiguity(text, how, &r, warning);
     }
     char *value = text + (r.value - text);
     value[r.size] = 0;

@@ -35,12 +35,12 @@ const char *typed_check(const char *text, unsigned how);
 
 /* Extracts the value from typed text, without its blanks, quotes and comment. Modifies `text` and
  * returns a pointer into it. If the user may have meant something else, a warning is appended to
- * `doubt`, which may be NULL. */
-char *typed_read(char *text, unsigned how, struct buf *doubt);
+ * `warning`, which may be NULL. */
+char *typed_read(char *text, unsigned how, struct buf *warning);
 
 /* Appends a warning if the value has a placeholder that a shell or a template should have filled
  * in. The warning does not repeat the value. */
-void typed_doubt_placeholder(const char *value, struct buf *doubt);
+void typed_warn_of_placeholder(const char *value, struct buf *warning);
 
 /* Appends the value so that typed_read() returns it, with quotes if needed. */
 void typed_write(const char *value, struct buf *out);

@@ -105,7 +105,7 @@ const char *user_line_read(char *line, struct user *out)
     return wrong;
 }
 
-void user_line_doubt(const struct user *user, struct buf *doubt)
+void user_line_warn_of_prefix(const struct user *user, struct buf *warning)
 {
     const size_t plain = strcspn(user->prefix, "*");
     struct buf why = BUF_INIT;
@@ -116,10 +116,10 @@ void user_line_doubt(const struct user *user, struct buf *doubt)
     } else if (user->prefix[plain]) {
         buf_put_str(&why, "is no pattern, so its * matches only a *; for all keys, leave it out");
     } else {
-        typed_doubt_placeholder(user->prefix, &why);
+        typed_warn_of_placeholder(user->prefix, &why);
     }
     if (why.size) {
-        buf_printf(doubt, "the prefix %s of %s %s", user->prefix, user->name, buf_str(&why));
+        buf_printf(warning, "the prefix %s of %s %s", user->prefix, user->name, buf_str(&why));
     }
     buf_done(&why);
 }

@@ -20,7 +20,7 @@ const char *user_line_init(struct user *out, const char *name, const char *prefi
 const char *user_line_read(char *line, struct user *out); /* changes the line */
 /* Appends a warning if the user's key prefix is unlikely to match the intended keys, because it has
  * a * or a placeholder. */
-void user_line_doubt(const struct user *user, struct buf *doubt);
+void user_line_warn_of_prefix(const struct user *user, struct buf *warning);
 void user_line_write(const struct user *user, struct buf *out);
 
 #endif

@@ -7,7 +7,7 @@
 
 enum { LISTED_HOSTS_MAX = 8 }; /* raftd names at most this many hosts in each list of a lock */
 
-enum listed_fault { LISTED_UNFIT, LISTED_DOUBTFUL, LISTED_UNAVAILABLE, LISTED_OUT, LISTED_DRAINED };
+enum listed_fault { LISTED_UNFIT, LISTED_UNCONFIRMED, LISTED_UNAVAILABLE, LISTED_OUT, LISTED_DRAINED };
 
 /* a host that is not ready for the lock; from LISTED_OUT on, it is outside the queue */
 struct listed_host {

@@ -38,7 +38,7 @@ int raftd_access_load(const struct config *files, const struct config *config, c
 
 void raftd_users_advise(const struct config *config, struct buf *out)
 {
-    struct buf ignored = BUF_INIT, doubt = BUF_INIT;
+    struct buf ignored = BUF_INIT, warning = BUF_INIT;
     struct users *users = NULL;
     uint32_t count = 0;
     const bool is_loaded = config->api_users[0] && modules_can_hash(&ignored) &&
@@ -46,15 +46,15 @@ void raftd_users_advise(const struct config *config, struct buf *out)
     const struct user *all = is_loaded ? users_all(users, &count) : NULL;
 
     for (uint32_t i = 0; i < count; i++) {
-        doubt.size = 0;
-        user_line_doubt(&all[i], &doubt);
-        if (doubt.size) {
-            buf_printf(out, "%s: warning: %s\n", config->api_users, buf_str(&doubt));
+        warning.size = 0;
+        user_line_warn_of_prefix(&all[i], &warning);
+        if (warning.size) {
+            buf_printf(out, "%s: warning: %s\n", config->api_users, buf_str(&warning));
         }
     }
     users_free(users);
     buf_done(&ignored);
-    buf_done(&doubt);
+    buf_done(&warning);
 }
 
 /* Gives the node a hash of the [api] users, which it reports to the other members. The hash does

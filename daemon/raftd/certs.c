@@ -85,9 +85,9 @@ static void advise_of_files(const struct tls_context *x, const struct config *co
                             const char *path, struct buf *out)
 {
     static const struct {
-        bool (*is_doubtful)(const struct tls_context *x, enum tls_file file, struct buf *why);
+        bool (*applies)(const struct tls_context *x, enum tls_file file, struct buf *why);
         enum tls_file file;
-    } doubts[] = {{tls_context_ignores_revocations, TLS_CA},
+    } warnings[] = {{tls_context_ignores_revocations, TLS_CA},
                   {tls_context_ignores_revocations, TLS_CLIENT_CA},
                   {tls_context_has_needless_root, TLS_CA},
                   {tls_context_has_needless_root, TLS_CLIENT_CA}};
@@ -99,10 +99,10 @@ static void advise_of_files(const struct tls_context *x, const struct config *co
     if (faulty != TLS_FILES) {
         put_error(config, path, faulty, buf_str(&why), out);
     }
-    for (size_t i = 0; i < sizeof doubts / sizeof doubts[0]; i++) {
+    for (size_t i = 0; i < sizeof warnings / sizeof warnings[0]; i++) {
         why.size = head;
-        if (doubts[i].is_doubtful(x, doubts[i].file, &why)) {
-            put_error(config, path, doubts[i].file, buf_str(&why), out);
+        if (warnings[i].applies(x, warnings[i].file, &why)) {
+            put_error(config, path, warnings[i].file, buf_str(&why), out);
         }
     }
     buf_done(&why);

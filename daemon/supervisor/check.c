@@ -313,7 +313,7 @@ static struct fitness judge(struct resource *r, struct resource_context *context
     if (is_unknown && mono_now_ms() < c->started_at + FIRST_MS) {
         return result;
     }
-    context->fitness.doubt = is_unknown ? "the check has not ended yet" : result.why;
+    context->fitness.check_error = is_unknown ? "the check has not ended yet" : result.why;
     /* A check that only a holder can pass may still pass for a moment on the previous one. */
     context->fitness.has_passed = result.verdict == FITNESS_FIT && !c->last.is_first;
     context->fitness.has_failed = result.verdict == FITNESS_UNFIT && !c->last.is_first;

@@ -295,7 +295,7 @@ static void add_resources(struct holding *h, struct loop_plan *plan)
     loop_plan_add(plan, inv->set[OPT_ATTACH] ? &h->route.resource : NULL);
 }
 
-static uint64_t doubt_ms_of(const struct invocation *inv)
+static uint64_t check_age_ms_of(const struct invocation *inv)
 {
     static struct check standby; /* too large for the stack */
     const struct check_rules *rules = &standby.task.rules;
@@ -333,7 +333,7 @@ static void tune(void *holding)
         (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? NOTE_STARTS : 0U);
     h->plan.settings.grace_ms = plan_of_lock(h).settings.grace_ms;
     h->plan.settings.planned_grace_ms = plan_of_lock(h).settings.planned_grace_ms;
-    h->plan.settings.doubt_ms = doubt_ms_of(inv);
+    h->plan.settings.check_age_ms = check_age_ms_of(inv);
     h->plan.settings.stays = is_service && !inv->rest[0];
 }
 

@@ -198,7 +198,7 @@ static void apply_reload(struct loop *l)
     const struct loop_plan *next = l->callers;
     const struct new_settings settings = {.grace_ms = next->settings.grace_ms,
                                           .planned_grace_ms = next->settings.planned_grace_ms,
-                                          .doubt_ms = next->settings.doubt_ms,
+                                          .check_age_ms = next->settings.check_age_ms,
                                           .follows_leader = next->settings.follows_leader,
                                           .consults = next->settings.consults,
                                           .has_ready = next->settings.has_ready,

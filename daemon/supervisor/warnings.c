@@ -42,7 +42,7 @@ static void warn_of_old_gates(struct invocation *inv)
 
 /* Appends a warning if the option's value is suspicious. A script is checked as shell code, and any
  * other value of the file for a placeholder, because no shell expands it. */
-static void doubt_option(const struct invocation *inv, enum option_id id, bool is_for_systemd,
+static void check_option_value(const struct invocation *inv, enum option_id id, bool is_for_systemd,
                          struct buf *warning)
 {
     const struct script_use use = {ctl_options[id].script == SCRIPT_WITH_ARGUMENTS, is_for_systemd};
@@ -50,7 +50,7 @@ static void doubt_option(const struct invocation *inv, enum option_id id, bool i
     if (ctl_options[id].script && inv->set[id]) {
         script_warning(inv->text[id], &use, warning);
     } else if (inv->line[id] && inv->text[id]) {
-        typed_doubt_placeholder(inv->text[id], warning);
+        typed_warn_of_placeholder(inv->text[id], warning);
     }
 }
 
@@ -59,7 +59,7 @@ void warnings_find(struct invocation *inv, bool is_for_systemd)
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
         struct buf warning = BUF_INIT;
 
-        doubt_option(inv, id, is_for_systemd, &warning);
+        check_option_value(inv, id, is_for_systemd, &warning);
         if (warning.size) {
             lock_file_warn(inv, id, inv->line[id], buf_str(&warning));
         }

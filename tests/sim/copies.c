@@ -230,10 +230,10 @@ static void take_turn(struct copy *c)
         const bool is_unfit =
             c->kind == &claim_of_lock && !c->sim->recovering && !sim_dice(c->sim, 200);
 
-        c->fails_check = c->supervisor.settings.doubt_ms && !c->sim->recovering &&
+        c->fails_check = c->supervisor.settings.check_age_ms && !c->sim->recovering &&
                          c->fails_check != !sim_dice(c->sim, 20);
         copy_tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
-                                                .doubt = c->fails_check ? "it fails" : NULL,
+                                                .check_error = c->fails_check ? "it fails" : NULL,
                                                 .has_passed = !c->fails_check,
                                                 .fitness = is_unfit ? unfit : fit});
     }
@@ -270,11 +270,11 @@ static struct supervisor_settings any_settings(struct copy *c)
     if (c->kind == &claim_of_lock) {
         settings.ttl_ms -= 1000 * sim_dice(s, 3);
         settings.stays = sim_dice(s, 2);
-        settings.doubt_ms = sim_dice(s, 2) * 500;
+        settings.check_age_ms = sim_dice(s, 2) * 500;
         settings.prefer_ms = 200 + sim_dice(s, 2000);
         c->preferred = (uint32_t)sim_dice(s, 3);
     }
-    c->note_flags = NOTE_ABILITIES | (settings.doubt_ms ? NOTE_STARTS : 0U);
+    c->note_flags = NOTE_ABILITIES | (settings.check_age_ms ? NOTE_STARTS : 0U);
     return settings;
 }
 

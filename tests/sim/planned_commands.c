@@ -31,7 +31,7 @@ static enum maintenance_quorum judge_quorum(struct site *site, const struct clus
     const enum maintenance_quorum quorum = quorum_without_self(v, c->trial);
     const sim_us now = site->sim->now;
 
-    if (quorum != MAINTENANCE_IN_DOUBT) {
+    if (quorum != MAINTENANCE_UNCONFIRMED) {
         c->doubt_ends = 0;
         return quorum;
     }

@@ -166,7 +166,7 @@ struct supervisor_settings program_settings(const struct program *p)
                                         .wait_ms = UINT64_MAX,
                                         .stays = way->stays,
                                         .prefer_ms = PREFER_MS,
-                                        .doubt_ms = way->is_daemon ? DOUBT_MS : 0,
+                                        .check_age_ms = way->is_daemon ? DOUBT_MS : 0,
                                         .resources[WATCHER].is_watched = way->has_check,
                                         .resources_count = RESOURCES,
                                         .socket = "a socket"};
@@ -185,7 +185,7 @@ void program_begin_turn(struct program *p)
     } else if (c->supervisor.phase <= PHASE_WAITING) {
         copy_tell(c,
                   &(struct supervisor_event){.type = EVENT_FITNESS,
-                                             .doubt = is_checked && !works(p) ? "it fails" : NULL,
+                                             .check_error = is_checked && !works(p) ? "it fails" : NULL,
                                              .has_passed = is_checked && works(p),
                                              .has_failed = is_checked && !works(p)});
     } else if (!p->service->way->stays && now_of(p) >= p->dies_at && program_is_active(p)) {

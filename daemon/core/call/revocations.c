@@ -34,7 +34,7 @@ static bool record_lock_name(void *call, const struct state_kv *kv)
 /* Returns true if the end of the owner does not prove that the call's lease may be revoked. A
  * client of another member may be using the lease. Or the lease is outdated, and keeps a lock
  * closed for a holder that the data does not know. */
-static bool is_doubtful(const struct call *call)
+static bool may_be_in_use(const struct call *call)
 {
     return node_lease_is_renewed_elsewhere(call->calls->config.node, call->lease) ||
            own_is_outdated(call_state(call), call->lease);
@@ -68,7 +68,7 @@ static struct tie *examine(struct call *call)
     struct work *w = call->own;
     struct tie *tie = ties_find(&call->calls->ties, call_state(call), call->lease);
 
-    if (!tie || tie->granted != w->granted || is_doubtful(call)) {
+    if (!tie || tie->granted != w->granted || may_be_in_use(call)) {
         call_reply(call, NULL);
         return NULL;
     }

@@ -109,7 +109,7 @@ static bool fails_check(struct standby_facts *f, const struct state_kv *candidat
     const struct state *state = node_state(f->node);
     const struct cursor name = name_of(candidate);
 
-    if (!(notes_find(state, name, candidate->lease).flags & NOTE_DOUBTFUL)) {
+    if (!(notes_find(state, name, candidate->lease).flags & CANDIDATE_UNCONFIRMED)) {
         return false;
     }
     if (!f->has_sought_proof) {

@@ -11,9 +11,9 @@ enum {
     SLACK_MS = 1000,  /* two times that differ by less are the same moment */
     UNSEEN_MS = 5000, /* if no scan saw a problem for this long, its end is unknown */
     /* A longer time between two scans means that this node was paused. All other members then seem
-     * silent, so no new problem is recorded for the next DOUBTFUL_LOOKS scans. */
+     * silent, so no new problem is recorded for the next DISTRUSTED_SCANS scans. */
     PAUSE_MS = 750,
-    DOUBTFUL_LOOKS = 2,
+    DISTRUSTED_SCANS = 2,
     REPEATS_MAX = 8, /* if slots are short, a problem with more repeats gives one up */
     /* A power cut leaves the duration as it was last saved. So the duration is saved whenever it
      * has grown by this fraction, and by at least GROWTH_MIN_MS. That makes about 50 writes in a
@@ -294,15 +294,15 @@ static void begin(struct past_problems *h, const struct problem *present,
 
 /* Returns true if this scan follows a pause of this node so closely that it must not begin new
  * problems. Call it once per scan. If all scans are slow, some of them still count. */
-static bool is_doubtful(struct past_problems *h, mono_ms now)
+static bool is_scan_distrusted(struct past_problems *h, mono_ms now)
 {
-    if (h->doubtful_looks) {
-        h->doubtful_looks--;
+    if (h->distrusted_scans) {
+        h->distrusted_scans--;
     } else if (h->looked_at && now > h->looked_at + PAUSE_MS) {
-        h->doubtful_looks = DOUBTFUL_LOOKS;
+        h->distrusted_scans = DISTRUSTED_SCANS;
     }
     h->looked_at = now;
-    return h->doubtful_looks > 0;
+    return h->distrusted_scans > 0;
 }
 
 void past_problems_follow(struct past_problems *h, const struct past_look *look)
@@ -316,7 +316,7 @@ void past_problems_follow(struct past_problems *h, const struct past_look *look)
             end(h, p, look);
         }
     }
-    if (is_doubtful(h, look->now)) {
+    if (is_scan_distrusted(h, look->now)) {
         return;
     }
     const struct problem *found;

@@ -46,7 +46,7 @@ struct past_problems {
     uint32_t count, capacity;
     uint64_t edits; /* grows when the history should be saved */
     mono_ms looked_at;
-    uint32_t doubtful_looks; /* scans still to be distrusted after a pause of this node */
+    uint32_t distrusted_scans; /* scans still to be distrusted after a pause of this node */
 };
 
 struct past_look {

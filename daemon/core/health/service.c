@@ -290,7 +290,7 @@ void service_note_election(struct service_status *s, uint64_t unled_ms, service_
     s->lost_quorum |= s->state == DWN && !had_failed;
 }
 
-void service_note_doubt(struct service_status *s, uint64_t unled_ms, service_time now)
+void service_record_unconfirmed(struct service_status *s, uint64_t unled_ms, service_time now)
 {
     const bool may_have_run = s->state == RET || s->state == PRV;
 

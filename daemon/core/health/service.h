@@ -175,7 +175,7 @@ void service_note_own_move(struct service_status *s, service_time now);
 void service_note_election(struct service_status *s, uint64_t unled_ms, service_time now);
 /* Records a time of `unled_ms` without a leader, which the instance may have survived. The service
  * is unconfirmed until the instance shows a sign of life. */
-void service_note_doubt(struct service_status *s, uint64_t unled_ms, service_time now);
+void service_record_unconfirmed(struct service_status *s, uint64_t unled_ms, service_time now);
 /* Continues an outage of `down_ms` that is known from elsewhere, such as the history of the
  * previous process. */
 void service_note_outage(struct service_status *s, uint64_t down_ms, service_time now);

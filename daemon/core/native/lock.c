@@ -50,7 +50,7 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
  * while it was a standby, which does not count. */
 static bool says_down(const struct note *n)
 {
-    return (n->flags & (NOTE_PAUSED | NOTE_DOUBTFUL)) == NOTE_PAUSED && n->why.left;
+    return (n->flags & (NOTE_PAUSED | CANDIDATE_UNCONFIRMED)) == NOTE_PAUSED && n->why.left;
 }
 
 struct lock_marks lock_marks_of(const struct state *state, struct cursor name, uint64_t lease)

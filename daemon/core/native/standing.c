@@ -135,7 +135,7 @@ static bool is_outdone(const struct call *call, struct state_kv at)
          i++) {
         const uint32_t flags = notes_find(state, native_lock_name(call), at.lease).flags;
 
-        if ((flags & (NOTE_PROVEN | NOTE_DOUBTFUL | NOTE_TRIED)) == NOTE_PROVEN &&
+        if ((flags & (NOTE_PROVEN | CANDIDATE_UNCONFIRMED | NOTE_TRIED)) == NOTE_PROVEN &&
             !(standby_obstacles(&facts, &at, 0) & STANDBY_KNOWN)) {
             return true;
         }

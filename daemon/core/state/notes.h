@@ -14,7 +14,7 @@ enum note_flag {                    /* the numbers are stored, and in the admin 
                  NOTE_AWARE = 1,    /* the client understands `drained` */
                  NOTE_SERVICE = 2,  /* its lock should have a standby */
                  NOTE_STARTS = 4,   /* as a holder, it is starting unless it sends `runs` */
-                 NOTE_DOUBTFUL = 8, /* its check fails while it waits */
+                 CANDIDATE_UNCONFIRMED = 8, /* its check fails while it waits */
                  NOTE_PROVEN = 16,  /* its check has passed while it waited */
                  NOTE_STUCK = 32,   /* it cannot stop its work. A holder then keeps the lock */
                  /* it is outside the queue; raftd sets this flag and the next two */

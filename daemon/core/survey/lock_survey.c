@@ -48,7 +48,7 @@ static void add_waiting(struct reading *r, const struct note *n, uint64_t lease,
     }
     r->hosts->steps++;
     (void)add_member(r, host.member);
-    if (obstacles || n->flags & NOTE_DOUBTFUL) {
+    if (obstacles || n->flags & CANDIDATE_UNCONFIRMED) {
         add_unready(r->hosts, host);
     }
 }
@@ -65,7 +65,7 @@ static void add_differing(struct lock_hosts *h, struct lock_differing differing)
  * (mind_preference()). */
 static bool takes_over(const struct note *n, uint32_t obstacles, const struct note *of_holder)
 {
-    return (n->flags & (NOTE_PREFERRED | NOTE_DOUBTFUL | NOTE_TRIED)) == NOTE_PREFERRED &&
+    return (n->flags & (NOTE_PREFERRED | CANDIDATE_UNCONFIRMED | NOTE_TRIED)) == NOTE_PREFERRED &&
            !obstacles && !(of_holder->flags & NOTE_PREFERRED);
 }
 

@@ -359,7 +359,7 @@ static struct service_record *advance(const struct look *l, const struct lock *k
     const bool was_in_outage = service_is_in_outage(&r->status);
 
     if (l->is_first || (l->follows_election && l->unled_ms > SERVICE_SETTLE_MS)) {
-        service_note_doubt(&r->status, l->unled_ms, look_time(l));
+        service_record_unconfirmed(&r->status, l->unled_ms, look_time(l));
     }
     note_ends(l, k, is_new, &r->status);
     note_cause(l, k, r);

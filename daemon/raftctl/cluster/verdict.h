@@ -14,7 +14,7 @@ struct health verdict_of(const json_t *status, struct buf *line);
  * repeat the list of problems below it. */
 struct health verdict_headline(const json_t *status, struct buf *line);
 
-enum tone { TONE_GOOD, TONE_DOUBTFUL, TONE_BAD };
+enum tone { TONE_GOOD, TONE_WARNING, TONE_BAD };
 /* Returns the tone, which selects the colour, for the health line. A critical problem gives
  * TONE_BAD, even if the health status is only "degraded". */
 enum tone verdict_tone(const json_t *status, const struct health *h);

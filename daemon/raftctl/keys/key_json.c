@@ -21,7 +21,7 @@ struct reader {
     uint64_t keys; /* the number of keys read */
     json_t *cut;   /* the last list, if it has more keys than it shows; owned */
     uint64_t cut_line;
-    uint64_t doubt_line; /* of the first key outside a list that may be etcd's; 0: none */
+    uint64_t ambiguous_line; /* of the first key outside a list that may be etcd's; 0: none */
     uint64_t guess_line; /* the same, for a key whose fields are in raftd's order */
     bool has_plain;      /* some key outside a list cannot be etcd's */
 };
@@ -126,7 +126,7 @@ static bool has_order_of_raftd(json_t *kv)
 
 static int refuse_single(struct reader *r)
 {
-    return refuse(r, r->doubt_line,
+    return refuse(r, r->ambiguous_line,
                   "this key is outside its list, so it is not clear whether it is base64",
                   "Keep the header of etcdctl's output, as in jq '.kvs |= map(...)'");
 }
@@ -141,7 +141,7 @@ static int take_single(struct reader *r, json_t *kv)
     } else if (has_order_of_raftd(kv)) {
         r->guess_line = r->guess_line ? r->guess_line : r->line;
     } else {
-        r->doubt_line = r->doubt_line ? r->doubt_line : r->line;
+        r->ambiguous_line = r->ambiguous_line ? r->ambiguous_line : r->line;
         if (!field(kv, "value")) {
             return refuse_single(r);
         }
@@ -343,7 +343,7 @@ int key_json_read(const char *text, size_t size, struct key_list *out, struct ct
         code = read_document(&r, &rest);
     }
     code = code ? code : check_cut(&r, NULL);
-    if (code == 0 && r.doubt_line && !r.has_plain) {
+    if (code == 0 && r.ambiguous_line && !r.has_plain) {
         code = refuse_single(&r);
     }
     if (code == 0 && r.guess_line && !r.has_plain && !out->force) {

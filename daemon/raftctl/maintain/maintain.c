@@ -162,7 +162,7 @@ static bool confirm(struct run *r)
 {
     struct ctl_error e;
 
-    r->look.doubt_ends = 0;
+    r->look.confirm_deadline = 0;
     return has_worked(r, look_await_leader(&r->look, &e), &e) &&
            has_worked(r, count_clients(r, &e), &e) &&
            has_worked(r, permit_write(r->ctl, &r->look.view, &r->look.trial, &e), &e);

@@ -24,7 +24,7 @@ struct look {
     uint32_t last_holder;   /* the other member that was last seen with the permit; 0: none */
     uint64_t trial;         /* a voter counts only if it has the entry at this index; 0: none */
     /* when an unconfirmed quorum counts as needing this member; 0: not running */
-    mono_ms doubt_ends;
+    mono_ms confirm_deadline;
     mono_ms unsteady_ends;  /* end of the wait for an unsteady voter; 0: it has not begun */
     struct ctl_error error; /* why the facts are not current */
     struct buf busy, no_return, refused_start, check; /* why the host is an obstacle */

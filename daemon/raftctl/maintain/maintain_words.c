@@ -77,7 +77,7 @@ static void put_absent(const struct look *l, struct buf *out)
 
 void look_put_quorum(const struct look *l, struct buf *out)
 {
-    if (l->doubt_ends) {
+    if (l->confirm_deadline) {
         buf_put_str(out, "it is not known yet whether the other voters can write without this one");
     } else {
         buf_printf(out, "the quorum needs %s member (",

@@ -37,13 +37,13 @@ static int print(const struct ctl *ctl, const struct user *user, const char *sec
 
 static void warn_of_prefix(const struct user *user)
 {
-    struct buf doubt = BUF_INIT;
+    struct buf warning = BUF_INIT;
 
-    user_line_doubt(user, &doubt);
-    if (doubt.size) {
-        ctl_warn("new-user", "%s", buf_str(&doubt));
+    user_line_warn_of_prefix(user, &warning);
+    if (warning.size) {
+        ctl_warn("new-user", "%s", buf_str(&warning));
     }
-    buf_done(&doubt);
+    buf_done(&warning);
 }
 
 int new_user_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)

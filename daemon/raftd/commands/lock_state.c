@@ -37,7 +37,7 @@ static void answer_more(struct server *s, struct slot *slot)
 
 /* Sends each client the state of its lock if it has changed, after a shared read has ended. A
  * request that arrived during the read needs the next read, unless this one has failed. */
-static void tell_all(void *server, void *client, const char *doubt)
+static void tell_all(void *server, void *client, const char *unconfirmed)
 {
     struct server *s = server;
     struct server_lock_states *all = &s->lock_states;
@@ -49,13 +49,13 @@ static void tell_all(void *server, void *client, const char *doubt)
         if (!slot->lock.name) {
             continue;
         }
-        uint64_t mark = mark_of(s, slot, !doubt);
-        if (!doubt && slot->lock.read > all->reads) {
+        uint64_t mark = mark_of(s, slot, !unconfirmed);
+        if (!unconfirmed && slot->lock.read > all->reads) {
             all->read_at = 0;
         } else if (slot->lock.told != mark) {
             slot->lock.told = mark;
             commands_text_reset(&s->json);
-            show_lock_state(s, slot->lock.name, doubt, &s->json);
+            show_lock_state(s, slot->lock.name, unconfirmed, &s->json);
             slot->answer(s, slot);
         }
     }

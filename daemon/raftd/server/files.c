@@ -87,7 +87,7 @@ enum store_verdict server_files_verdict(const struct server *s)
 
 /* Returns why the check is inconclusive, because it is late or has failed, or NULL if it is
  * conclusive. */
-static const char *doubt_of(const struct server *s, const struct files_check *c)
+static const char *why_inconclusive(const struct server *s, const struct files_check *c)
 {
     if (is_busy(c) && s->now >= c->at + LATE_MS) {
         return "a check of the files in data_dir has had no answer from the disk for over 10s";
@@ -99,12 +99,12 @@ static void tell_node(struct server *s)
 {
     const struct server_files *f = &s->files;
     const enum store_verdict verdict = server_files_verdict(s);
-    const char *doubt = doubt_of(s, &f->look) ? doubt_of(s, &f->look) : doubt_of(s, &f->scrub);
+    const char *inconclusive = why_inconclusive(s, &f->look) ? why_inconclusive(s, &f->look) : why_inconclusive(s, &f->scrub);
 
     node_set_finding(s->node, PROBLEM_FILES_LOST,
                      verdict == STORE_LOST ? f->look.found.text : NULL);
     node_set_finding(s->node, PROBLEM_FILES_DAMAGED, f->damage.verdict ? f->damage.text : NULL);
-    node_set_finding(s->node, PROBLEM_FILES_UNCHECKED, verdict ? NULL : doubt);
+    node_set_finding(s->node, PROBLEM_FILES_UNCHECKED, verdict ? NULL : inconclusive);
     node_set_log_lost(s->node, verdict >= STORE_LOG_DAMAGED);
 }
 

@@ -43,12 +43,12 @@ static const char *phase_of(const struct lock_marks *m)
 }
 
 static struct holder_view holder_view_of(const struct server *s, const struct blob *name,
-                                         const char *doubt)
+                                         const char *why_unconfirmed)
 {
     struct holder_view out = {.state = states[HOLDER_OUT_OF_TOUCH]};
 
-    if (doubt) {
-        buf_printf(&out.why, "this node is out of touch: %s", doubt);
+    if (why_unconfirmed) {
+        buf_printf(&out.why, "this node is out of touch: %s", why_unconfirmed);
         return out;
     }
     out.holder = lock_holder(node_state(s->node), name);
@@ -72,10 +72,10 @@ static struct holder_view holder_view_of(const struct server *s, const struct bl
     return out;
 }
 
-void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
+void show_lock_state(const struct server *s, const struct blob *name, const char *why_unconfirmed,
                      struct buf *out)
 {
-    struct holder_view now = holder_view_of(s, name, doubt);
+    struct holder_view now = holder_view_of(s, name, why_unconfirmed);
     struct jw j = jw_open(out);
 
     jw_bytes(&j, "lock", name->data, name->size);
@@ -92,7 +92,7 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
     }
     jw_u64_or_null(&j, "fence", now.holder.lease != 0, now.holder.create_revision);
     lock_put_marks(&j, s->node, &now.marks);
-    if (!doubt) {
+    if (!why_unconfirmed) {
         lock_put_pause(&j, s->node, cursor_over(name->data, name->size));
     }
     jw_str_or_null(&j, "reason", buf_str(&now.why));
@@ -110,14 +110,14 @@ static const char *caveat_of(const struct lock_marks *m)
 
 /* Answers an HTTP health check that asks whether a lock is held through this node. The check fails
  * if the holder's service is down, although that holder still counts for hooks and DNS. */
-static void answer_check(void *server, void *call, const char *doubt)
+static void answer_check(void *server, void *call, const char *why_unconfirmed)
 {
     const struct server *s = server;
-    struct holder_view now = holder_view_of(s, monitor_lock_name(call), doubt);
+    struct holder_view now = holder_view_of(s, monitor_lock_name(call), why_unconfirmed);
 
     if (now.is_here) {
         buf_printf(&now.why, "held through this node%s", caveat_of(&now.marks));
-    } else if (!doubt && !s->config->http_show_locks) {
+    } else if (!why_unconfirmed && !s->config->http_show_locks) {
         now.why.size = 0;
         buf_put_str(&now.why, "not held through this node");
     }
@@ -179,13 +179,13 @@ static bool has_names_below(const struct server *s, const char *name)
     return holder.finding != DNS_NO_HOLDER || lock_name_may_end_with(node_state(s->node), name);
 }
 
-static void answer_query(void *server, void *query, const char *doubt)
+static void answer_query(void *server, void *query, const char *why_unconfirmed)
 {
     const struct server *s = server;
     const char *lock = dns_lock_name(query);
     char ip[SOCKET_HOST_SIZE] = "";
     struct dns_holder holder = {.finding = DNS_UNSURE, .name = "", .address = "", .ip = ip};
-    raft_id id = doubt ? 0 : lock ? find_holder(s, lock, &holder) : find_leader(s, &holder);
+    raft_id id = why_unconfirmed ? 0 : lock ? find_holder(s, lock, &holder) : find_leader(s, &holder);
     const struct raft_member *member = membership_find(raft_membership(node_raft(s->node)), id);
 
     if (holder.finding == DNS_NO_HOLDER && has_names_below(s, lock)) {

@@ -88,9 +88,9 @@ void show_status_line(struct server *s);
 void show_log_lines_turn(struct server *s, const struct node_out *out);
 
 /* Appends the JSON answer of `lock-state`, which says whether the lock is held through this node.
- * `doubt` is NULL if this node's state is current, and otherwise says why that is unconfirmed (see
+ * `why_unconfirmed` is NULL if this node's state is current, and otherwise says why that is unconfirmed (see
  * shared_read.h). */
-void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
+void show_lock_state(const struct server *s, const struct blob *name, const char *why_unconfirmed,
                      struct buf *out);
 /* Implements monitor_ops.check_lock: after a linearizable read, answers whether the lock is held
  * through this node. */

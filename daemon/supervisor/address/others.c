@@ -145,7 +145,7 @@ static void start(struct resource *r, struct resource_context *c)
     all->vacancy = vacancy_begin(t->has_waited, t->deadline.is_short, mono_now_ms());
     all->told_answered = false;
     all->probe_at = all->warn_at = 0;
-    all->watch_at = all->vacancy.began + VACANCY_DOUBT_MS;
+    all->watch_at = all->vacancy.began + VACANCY_MAX_LINGER_MS;
     for (const struct address *a = all->items; a < all->items + all->count; a++) {
         r->due = a->link.has_neighbours ? 0 : r->due;
     }
@@ -168,7 +168,7 @@ static void vet(struct addresses *all, const struct resource_context *c)
         ctl_note(c->ctl,
                  "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
                  speaker_of(a).text, cidr_text(&a->cidr).text,
-                 human_duration_text(VACANCY_DOUBT_MS).text);
+                 human_duration_text(VACANCY_MAX_LINGER_MS).text);
         all->told_answered = true;
     }
     if (step == VACANCY_PROBE) {

@@ -55,7 +55,7 @@ struct query {
     bool was_killed; /* a planned stop needed SIGKILL */
     uint64_t fence;  /* the fencing token of the holder that is to be moved */
     /* for the candidate's status record in raftd */
-    bool is_doubtful, is_proven, is_tried, is_stuck;
+    bool is_check_failing, is_proven, is_tried, is_stuck;
     uint64_t confirms; /* the `choice` that this standby confirms; 0 if none */
     const char *why;   /* why the host is outside the queue, stuck, failing or not ready; or "" */
     const char *public_why; /* as in struct trouble */
@@ -110,7 +110,7 @@ struct fitness {
 };
 
 struct new_settings {
-    uint64_t grace_ms, doubt_ms; /* as in struct supervisor_settings */
+    uint64_t grace_ms, check_age_ms; /* as in struct supervisor_settings */
     bool consults, has_ready;    /* as in struct supervisor_settings */
     bool has_new_value;
     uint64_t planned_grace_ms; /* as in struct supervisor_settings */
@@ -157,7 +157,7 @@ struct supervisor_event {
     struct new_settings reload;
     int signal;
     uint32_t resource;
-    const char *doubt; /* EVENT_FITNESS: why the check fails on this standby; or NULL */
+    const char *check_error; /* EVENT_FITNESS: why the check fails on this standby; or NULL */
     bool has_passed; /* EVENT_FITNESS: the standby's check has passed, not only at its first run */
     bool leads;      /* EVENT_FITNESS: the check of a lock that follows the leader passes */
     /* EVENT_FITNESS: the check has failed, not only at its first run. EVENT_AILS: the check has

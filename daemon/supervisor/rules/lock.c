@@ -31,7 +31,7 @@ static struct query next_question(const struct step *x)
                       .stops = x->s->phase == PHASE_STOPPING && supervisor_has_program(x->s),
                       .has_paused = x->t->is_paused && x->s->phase == PHASE_ACTIVE,
                       .names_group = !x->t->has_escaped,
-                      .is_doubtful = x->s->doubt[0] && !x->t->runs,
+                      .is_check_failing = x->s->check_error[0] && !x->t->runs,
                       .is_proven = x->s->is_proven,
                       .is_tried = x->s->trial != TRIAL_OPEN,
                       .is_failing =
@@ -42,9 +42,9 @@ static struct query next_question(const struct step *x)
     q.has_failed = q.stops && x->t->ending != ENDING_RELEASED && x->t->ending != ENDING_STOPPED;
     q.has_failed_check = q.stops && x->t->ending == ENDING_CHECK_FAILED;
     q.type = x->t->entered ? QUERY_HOLD_LOCK : q.type;
-    q.why = q.is_stuck ? x->t->stuck : q.is_doubtful ? x->s->doubt : x->t->ailment;
+    q.why = q.is_stuck ? x->t->stuck : q.is_check_failing ? x->s->check_error : x->t->ailment;
     q.public_why = q.is_stuck      ? PUBLIC_WHY_STUCK
-                   : q.is_doubtful ? PUBLIC_WHY_CHECK
+                   : q.is_check_failing ? PUBLIC_WHY_CHECK
                                    : x->t->public_ailment;
     if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {
         q.type = QUERY_NOTE_LOCK;

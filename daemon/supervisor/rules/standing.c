@@ -43,15 +43,15 @@ static void take_proof(const struct step *x, bool is_proof)
 
 /* Records the result of the standby's check from an EVENT_FITNESS. A changed result is reported to
  * raftd at once. */
-static void take_doubt(const struct step *x)
+static void record_check_result(const struct step *x)
 {
     struct supervisor *s = x->s;
-    const char *doubt = x->in->doubt ? x->in->doubt : "";
+    const char *check_error = x->in->check_error ? x->in->check_error : "";
 
     take_proof(x, x->in->has_passed);
-    if (strncmp(doubt, s->doubt, sizeof s->doubt - 1) != 0) {
-        STEP_PRINT(s->doubt, "%s", doubt);
-        s->told_doubt &= doubt[0] != 0;
+    if (strncmp(check_error, s->check_error, sizeof s->check_error - 1) != 0) {
+        STEP_PRINT(s->check_error, "%s", check_error);
+        s->has_printed_check_error &= check_error[0] != 0;
         x->t->fit_since = x->now;
         deadline_wake(&x->t->deadline);
     }
@@ -59,7 +59,7 @@ static void take_doubt(const struct step *x)
 
 void standing_end_trial(const struct step *x)
 {
-    const bool is_refuted = x->s->trial == TRIAL_REFUTED || (!x->t->ran_at && !x->s->doubt[0]);
+    const bool is_refuted = x->s->trial == TRIAL_REFUTED || (!x->t->ran_at && !x->s->check_error[0]);
 
     x->s->trial = is_refuted ? TRIAL_REFUTED : TRIAL_FAILED;
 }
@@ -129,7 +129,7 @@ struct fitness standing_take_fitness(const struct step *x)
 {
     struct supervisor *s = x->s;
 
-    take_doubt(x);
+    record_check_result(x);
     take_leadership(x);
     mind_recovery(x);
     take_leftover(x);
@@ -205,7 +205,7 @@ static void mind_preference(const struct step *x)
     const uint64_t wait_ms = x->s->settings.prefer_ms << min_u64(a->failures, PREFER_DOUBLINGS_MAX);
     struct tenure *t = x->t;
 
-    if (!a->is_preferred || a->holds || a->is_asked || x->s->doubt[0] || x->s->trial ||
+    if (!a->is_preferred || a->holds || a->is_asked || x->s->check_error[0] || x->s->trial ||
         x->s->phase != PHASE_WAITING) {
         t->has_consulted = false;
         return;
@@ -240,11 +240,11 @@ void standing_take_answer(const struct step *x)
     if (!a->holds && !a->is_awaited) {
         standing_open_trial(x);
     }
-    if (x->s->trial || (a->holds && x->s->doubt[0] && !t->runs)) {
+    if (x->s->trial || (a->holds && x->s->check_error[0] && !t->runs)) {
         deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
     }
     /* If the lock was free, even the first result of the check counts as proof. */
-    take_proof(x, a->holds && !t->has_waited && x->s->settings.doubt_ms && !x->s->doubt[0]);
+    take_proof(x, a->holds && !t->has_waited && x->s->settings.check_age_ms && !x->s->check_error[0]);
     take_choice(x);
     if (x->s->settings.follows_leader) {
         follow_leader(x);
@@ -259,9 +259,9 @@ void standing_take_answer(const struct step *x)
  * from the previous holder, so its maximum age is added. */
 bool standing_is_outdone(const struct step *x, mono_ms began)
 {
-    const uint64_t trust_ms = x->s->doubt[0] || x->s->trial ? 0 : x->s->settings.doubt_ms;
+    const uint64_t trust_ms = x->s->check_error[0] || x->s->trial ? 0 : x->s->settings.check_age_ms;
 
-    return x->s->settings.doubt_ms && x->t->outdone_at && began >= x->t->outdone_at + trust_ms;
+    return x->s->settings.check_age_ms && x->t->outdone_at && began >= x->t->outdone_at + trust_ms;
 }
 
 void standing_step_outside(const struct step *x, const char *why, const char *public_why)

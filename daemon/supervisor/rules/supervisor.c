@@ -215,12 +215,12 @@ static void on_reload(const struct step *x)
 
     x->s->settings.grace_ms = next->grace_ms;
     x->s->settings.planned_grace_ms = next->planned_grace_ms;
-    x->s->settings.doubt_ms = next->doubt_ms;
+    x->s->settings.check_age_ms = next->check_age_ms;
     x->s->settings.follows_leader = next->follows_leader;
     x->s->settings.consults = next->consults;
     x->s->settings.has_ready = next->has_ready;
-    x->s->is_proven &= next->doubt_ms != 0;
-    x->s->trial = next->doubt_ms ? x->s->trial : TRIAL_OPEN;
+    x->s->is_proven &= next->check_age_ms != 0;
+    x->s->trial = next->check_age_ms ? x->s->trial : TRIAL_OPEN;
     x->t->value = enters_again && x->t->lease ? VALUE_IS_NEW : x->t->value;
     deadline_wake(&x->t->deadline);
 }
@@ -311,8 +311,8 @@ static void mind_standing(const struct step *x)
         } else {
             move(x, FATE_MOVED, "its member is drained");
         }
-    } else if ((s->doubt[0] || s->trial) && !x->t->started && standing_is_outdone(x, x->now)) {
-        give_way(x, s->doubt[0] ? s->doubt : "the check has failed while this host held the lock");
+    } else if ((s->check_error[0] || s->trial) && !x->t->started && standing_is_outdone(x, x->now)) {
+        give_way(x, s->check_error[0] ? s->check_error : "the check has failed while this host held the lock");
     }
 }
 
@@ -460,7 +460,7 @@ static void take_failure(const struct step *x)
 
     standing_end_trial(x);
     STEP_PRINT(t->failure_why, "%s", x->in->trouble.text);
-    STEP_PRINT(x->s->doubt, "%s", x->in->trouble.text);
+    STEP_PRINT(x->s->check_error, "%s", x->in->trouble.text);
     t->failure = FAILURE_IS_NEW;
     t->unready[x->in->resource] = true;
     t->runs = false;
@@ -477,7 +477,7 @@ static void on_ails(const struct step *x)
     if (x->in->has_failed && !is_stopped(x->s)) {
         take_failure(x);
     } else if (!x->t->runs && standing_is_outdone(x, x->in->began)) {
-        if (!x->s->doubt[0]) {
+        if (!x->s->check_error[0]) {
             standing_end_trial(x);
         }
         give_way(x, x->in->trouble.text);

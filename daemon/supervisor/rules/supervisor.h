@@ -61,7 +61,7 @@ struct supervisor_settings {
     bool follows_start;        /* a standby soon learns that the holder is no longer starting */
     bool consults; /* before a planned move, a standby runs --ready or asks its provider (A10) */
     uint64_t prefer_ms;  /* time in the queue after which a preferred member requests the lock */
-    uint64_t doubt_ms;   /* maximum age of a standby's check; 0 if standbys are not checked */
+    uint64_t check_age_ms;   /* maximum age of a standby's check; 0 if standbys are not checked */
     bool follows_leader; /* the lock belongs on the member that leads */
     bool has_ready;      /* --ready may keep all hosts out of the queue */
     bool has_cpu_quota;  /* raftctl's control group has a CPU quota, which the program can use up */
@@ -170,12 +170,12 @@ struct supervisor { /* read-only outside this directory */
     char where[1024];  /* raftd's reason, as part of a sentence; "" if there is none yet */
     char missing[SUPERVISOR_TEXT_SIZE]; /* why raftd does not answer; "" if it does */
     /* which messages were printed; the last: any of them */
-    bool told_missing, told_waiting, told_doubt, told;
+    bool told_missing, told_waiting, has_printed_check_error, told;
 
     /* This host's standing in the queue (standing.h) */
     char unfit[1024];         /* why this host stays outside the queue; "" if it does not */
     const char *public_unfit; /* as `public_why` in struct trouble */
-    char doubt[256];          /* why the check fails on this host; "" if it does not */
+    char check_error[256];          /* why the check fails on this host; "" if it does not */
     char leftover[256];       /* as in the last EVENT_FITNESS; "" if none */
     bool is_proven;           /* the check has passed while this host was a standby */
     enum trial trial;

@@ -15,7 +15,7 @@ struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now)
  * a process that was paused reads the answer late. */
 enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now)
 {
-    if (is_answered && v->probed_at >= v->began + VACANCY_DOUBT_MS) {
+    if (is_answered && v->probed_at >= v->began + VACANCY_MAX_LINGER_MS) {
         return VACANCY_TAKEN;
     }
     if (is_answered) {

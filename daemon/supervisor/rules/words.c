@@ -53,9 +53,9 @@ void words_tell_waiting(const struct step *x)
             STEP_NOTE(x, "waiting outside the queue: %s", why_waiting(s));
             has_told(x);
         }
-    } else if (words_is_refused(s) && s->doubt[0] && s->told_waiting && !s->told_doubt) {
-        STEP_NOTE(x, "this host is only the last resort: %s", s->doubt);
-        s->told_doubt = true;
+    } else if (words_is_refused(s) && s->check_error[0] && s->told_waiting && !s->has_printed_check_error) {
+        STEP_NOTE(x, "this host is only the last resort: %s", s->check_error);
+        s->has_printed_check_error = true;
     } else if (words_is_refused(s) && !s->missing[0] && !s->told_waiting) {
         STEP_NOTE(x, "waiting until %s: %s",
                   s->is_duplicate ? "its name is free" : s->settings.kind->holds, why_waiting(s));
@@ -98,13 +98,13 @@ void supervisor_describe(const struct supervisor *s, char *text, size_t size)
     const struct tenure *t = &s->tenure;
 
     if (s->phase <= PHASE_WAITING) {
-        const bool is_doubtful = s->phase == PHASE_WAITING && s->doubt[0] && !s->missing[0];
+        const bool is_check_failing = s->phase == PHASE_WAITING && s->check_error[0] && !s->missing[0];
 
         step_print(text, size, "waiting%s: %s",
                    s->phase == PHASE_OUTSIDE ? " outside the queue"
-                   : is_doubtful             ? " as the last resort"
+                   : is_check_failing             ? " as the last resort"
                                              : "",
-                   is_doubtful ? s->doubt : why_waiting(s));
+                   is_check_failing ? s->check_error : why_waiting(s));
     } else if (s->phase <= PHASE_ACTIVE && t->failure == FAILURE_IS_BORNE) {
         step_print(text, size, "holding %s with fence %" PRIu64 " as the last resort: %s",
                    s->settings.kind->what, t->deadline.fence, t->failure_why);

@@ -69,7 +69,7 @@ struct lock_marks lock_marks_of(const struct state *state, struct cursor name, u
 {
     return (struct lock_marks){.member = 1};
 }
-void show_lock_state(const struct server *s, const struct blob *name, const char *doubt,
+void show_lock_state(const struct server *s, const struct blob *name, const char *why_unconfirmed,
                      struct buf *out)
 {
 }

@@ -151,7 +151,7 @@ static enum departure_state of_moved(struct departure *d, const struct departure
  * may still be needed. An earlier attempt may have moved the lock to hosts on which it fails in
  * turns. A holder that is flagged as failing has ended those turns, so a wait would show nothing
  * new. */
-static bool is_in_doubt(const struct departure *d, const struct departure_facts *f)
+static bool is_holder_unproven(const struct departure *d, const struct departure_facts *f)
 {
     const bool stands_by = !d->was_held && !f->holds && !(f->is_drained && f->waits);
     const bool is_harmless =
@@ -163,7 +163,7 @@ static bool is_in_doubt(const struct departure *d, const struct departure_facts 
 
 enum departure_state departure_next(struct departure *d, const struct departure_facts *f)
 {
-    if (is_in_doubt(d, f)) {
+    if (is_holder_unproven(d, f)) {
         return f->ending ? DEPARTURE_UNPROVEN : DEPARTURE_INQUIRE;
     }
     const enum departure_state here = f->holds   ? of_holder(d, f)

@@ -61,7 +61,7 @@ uint32_t maintenance_obstacles(const struct maintenance *m, const struct mainten
     if (!f->is_current) {
         return few | risks_in(f) | obstacle_if(true, OBSTACLE_OUT_OF_TOUCH);
     }
-    const bool is_needed = f->quorum < (has_begun ? MAINTENANCE_IN_DOUBT : MAINTENANCE_SPARE);
+    const bool is_needed = f->quorum < (has_begun ? MAINTENANCE_UNCONFIRMED : MAINTENANCE_SPARE);
     const bool awaits_job = has_begun && !f->is_late;
 
     return (few ? few : obstacle_if(is_needed, OBSTACLE_QUORUM)) | risks_in(f) |

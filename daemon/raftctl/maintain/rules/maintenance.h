@@ -22,7 +22,7 @@ enum maintenance_phase {
 
 enum maintenance_permit { MAINTENANCE_FREE, MAINTENANCE_OWN, MAINTENANCE_TAKEN };
 /* Whether the other voters could commit writes without this member. */
-enum maintenance_quorum { MAINTENANCE_NEEDED, MAINTENANCE_IN_DOUBT, MAINTENANCE_SPARE };
+enum maintenance_quorum { MAINTENANCE_NEEDED, MAINTENANCE_UNCONFIRMED, MAINTENANCE_SPARE };
 /* The worst state among the locks of this member. A lock that cannot move is an obstacle
  * instead. */
 enum maintenance_locks { MAINTENANCE_CLEAR, MAINTENANCE_MOVING, MAINTENANCE_LOST };

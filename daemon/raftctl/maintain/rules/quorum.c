@@ -57,7 +57,7 @@ enum maintenance_quorum quorum_without_self(const struct cluster_view *v, uint64
     }
     const bool has_stored =
         quorum_in(v, (struct quorum_case){.stopped = v->self, .index = trial}).writes;
-    return v->is_settled && has_stored ? MAINTENANCE_SPARE : MAINTENANCE_IN_DOUBT;
+    return v->is_settled && has_stored ? MAINTENANCE_SPARE : MAINTENANCE_UNCONFIRMED;
 }
 
 /* Returns true if the voters of case `c` could write, assuming that the unsteady voters are all

@@ -99,7 +99,7 @@ static void a_contestant_without_its_program(void **state)
 static void a_failed_check_counts_when_it_has_passed_on_a_standby(void **state)
 {
     open_lock(state, true, false);
-    note(STANDBY, NOTE_DOUBTFUL);
+    note(STANDBY, CANDIDATE_UNCONFIRMED);
     assert_int_equal(view().standbys, 1);
     note(HOLDER, NOTE_PROVEN);
     assert_no_standby(STANDBY_FAILS_CHECK, "unfit", "fails its check");
@@ -180,7 +180,7 @@ static void a_preferred_host_is_named_only_if_it_will_get_the_lock(void **state)
     } cases[] = {
         {NOTE_SERVICE, NOTE_SERVICE, 0},
         {NOTE_PREFERRED, NOTE_PREFERRED, 0},
-        {NOTE_SERVICE, NOTE_PREFERRED | NOTE_DOUBTFUL, 0},
+        {NOTE_SERVICE, NOTE_PREFERRED | CANDIDATE_UNCONFIRMED, 0},
         {NOTE_SERVICE, NOTE_PREFERRED | NOTE_TRIED, 0},
         {NOTE_SERVICE, NOTE_PREFERRED, MEMBER},
     };

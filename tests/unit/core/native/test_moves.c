@@ -619,7 +619,7 @@ static void expect_rank(void **state, uint32_t flags, uint64_t setup, uint32_t f
 
 static void a_failed_holder_is_outdone_by_an_untried_contestant(void **state)
 {
-    expect_rank(state, NOTE_DOUBTFUL, USUAL, NOTE_TRIED, "outdone");
+    expect_rank(state, CANDIDATE_UNCONFIRMED, USUAL, NOTE_TRIED, "outdone");
 }
 
 static void a_tried_contestant_outdoes_no_holder(void **state)
@@ -629,12 +629,12 @@ static void a_tried_contestant_outdoes_no_holder(void **state)
 
 static void a_contestant_that_differs_is_not_tried_beside_others(void **state)
 {
-    expect_rank(state, NOTE_TRIED, USUAL, NOTE_DOUBTFUL, "last_resort");
+    expect_rank(state, NOTE_TRIED, USUAL, CANDIDATE_UNCONFIRMED, "last_resort");
 }
 
 static void a_contestant_that_differs_is_tried_if_all_differ(void **state)
 {
-    expect_rank(state, NOTE_TRIED, TYPO, NOTE_DOUBTFUL, "outdone");
+    expect_rank(state, NOTE_TRIED, TYPO, CANDIDATE_UNCONFIRMED, "outdone");
 }
 
 static void a_renewal_skips_a_contestant_that_differs(void **state)

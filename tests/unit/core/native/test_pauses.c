@@ -63,7 +63,7 @@ static void a_paused_service_is_down_with_a_reason_or_without_a_holder(void **st
     (void)ask(NATIVE_PAUSE, NOTHING);
     assert_false(is_down_after(NOTE_STARTS, "it has not paused yet"));
     assert_false(is_down_after(NOTE_PAUSED, NULL));
-    assert_false(is_down_after(NOTE_PAUSED | NOTE_DOUBTFUL, "the check failed on the standby"));
+    assert_false(is_down_after(NOTE_PAUSED | CANDIDATE_UNCONFIRMED, "the check failed on the standby"));
     assert_true(is_down_after(NOTE_PAUSED, "a.service has stopped"));
     (void)ask(NATIVE_REVOKE, (struct admin_request){.lease = 1});
     assert_has(ask(NATIVE_PAUSE, NOTHING), "\"down\":true");

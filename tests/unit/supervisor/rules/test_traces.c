@@ -64,7 +64,7 @@ static void begin(const char *line)
                                            .follows_start = has(line, "follows"),
                                            .consults = has(line, "consults"),
                                            .has_ready = has(line, "ready"),
-                                           .doubt_ms = number(line, "doubt=", 0),
+                                           .check_age_ms = number(line, "doubt=", 0),
                                            .has_cpu_quota = has(line, "quota"),
                                            .has_priority = has(line, "priority"),
                                            .program = has(line, "no-cmd") ? NULL : "app",
@@ -106,7 +106,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .fitness = fitness_of(line, text),
         .reload = {number(line, "grace=", 2000), number(line, "doubt=", 0), has(line, "consults"),
                    has(line, "ready"), has(line, "value"), 0, false},
-        .doubt = has(line, "doubtful") ? "the check fails" : NULL,
+        .check_error = has(line, "doubtful") ? "the check fails" : NULL,
         .leftover = has(line, "leftover") ? text : NULL,
         .has_passed = has(line, "passed"),
         .has_failed = has(line, "for-good"),
@@ -154,7 +154,7 @@ static void put_query(const struct query *q, struct buf *out)
 {
     buf_printf(out, "send %s%s%s", queries[q->type], q->names_group ? " group" : "",
                q->runs ? " runs" : "");
-    buf_printf(out, "%s%s%s%s", q->stops ? " stops" : "", q->is_doubtful ? " doubtful" : "",
+    buf_printf(out, "%s%s%s%s", q->stops ? " stops" : "", q->is_check_failing ? " doubtful" : "",
                q->is_proven ? " proven" : "", q->is_stuck ? " stuck" : "");
     buf_printf(out, "%s%s%s", q->is_tried ? " tried" : "", q->is_failing ? " failing" : "",
                q->has_paused ? " paused" : "");

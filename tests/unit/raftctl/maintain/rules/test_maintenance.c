@@ -111,7 +111,7 @@ static void m2_it_waits_for_a_sure_quorum(void **state)
     (void)state;
     w.f.quorum = MAINTENANCE_NEEDED;
     NEXT(&w, AWAIT_QUORUM);
-    w.f.quorum = MAINTENANCE_IN_DOUBT;
+    w.f.quorum = MAINTENANCE_UNCONFIRMED;
     NEXT(&w, AWAIT_QUORUM);
     w.f.lacks_peers = true;
     NEXT(&w, REFUSE);
@@ -128,7 +128,7 @@ static void m2_it_asks_again_after_the_drain(void **state)
     NEXT(&w, CONFIRM);
     w.f.succeeded = false;
     NEXT(&w, CONFIRM);
-    w.f.quorum = MAINTENANCE_IN_DOUBT;
+    w.f.quorum = MAINTENANCE_UNCONFIRMED;
     NEXT(&w, AWAIT_QUORUM);
     w.f.quorum = MAINTENANCE_SPARE;
     NEXT(&w, HAND_OVER);
