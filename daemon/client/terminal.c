@@ -238,24 +238,24 @@ void table_end(struct table *t, struct buf *out)
     }
     bool hidden[TABLE_COLUMNS_MAX] = {0};
     size_t gap = table_fit(t, widths, hidden);
-    size_t owed = 0; /* blanks that are written only if text follows */
+    size_t pending_blanks = 0; /* blanks that are written only if text follows */
     for (size_t at = 0; at < t->cells.size; at += strlen(cells + at) + 1) {
         size_t width = terminal_width(cells + at);
         size_t pad = widths[column] > width ? widths[column] - width : 0;
         if (t->right[column] && !hidden[column]) {
-            owed += pad;
+            pending_blanks += pad;
             pad = 0;
         }
         if (cells[at] && !hidden[column]) {
-            terminal_fill(out, ' ', owed);
+            terminal_fill(out, ' ', pending_blanks);
             put_cell(t, cells + at, widths[column], out);
-            owed = 0;
+            pending_blanks = 0;
         }
-        owed += hidden[column] ? 0 : pad + gap;
+        pending_blanks += hidden[column] ? 0 : pad + gap;
         column = (column + 1) % t->columns;
         if (column == 0) {
             buf_put_u8(out, '\n');
-            owed = 0;
+            pending_blanks = 0;
         }
     }
     buf_done(&t->cells);

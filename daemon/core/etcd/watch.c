@@ -19,7 +19,7 @@ struct stream { /* stored in call->own */
     struct watcher_queue ready;
     /* a watch that has sent part of a revision, and blocks all others */
     struct watcher *fragmented;
-    bool owes_progress;
+    bool has_pending_progress;
     /* The revision of the next progress answer. Until then, requests wait, and watches that have
      * reached it are parked. So steady writes do not delay the answer. */
     uint64_t ceiling;
@@ -185,8 +185,8 @@ static void set_ceiling(struct stream *s, uint64_t ceiling)
  * future. That happens if its client comes from a member that is ahead of this one. */
 static void plan_progress(struct call *call, struct stream *s)
 {
-    if (s->owes_progress && !watchers_are_early(&s->all, revision_now(call))) {
-        s->owes_progress = false;
+    if (s->has_pending_progress && !watchers_are_early(&s->all, revision_now(call))) {
+        s->has_pending_progress = false;
         set_ceiling(s, revision_now(call));
     }
 }
@@ -336,7 +336,7 @@ static enum etcd_failure obey(struct call *call, const Etcd__WatchRequest *reque
         return create(call, request->create_request);
     }
     if (request->request_union_case == ETCD__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST) {
-        s->owes_progress = true;
+        s->has_pending_progress = true;
     } else if (request->request_union_case) {
         struct watcher *w = watchers_find(&s->all, request->cancel_request->watch_id);
 
@@ -415,7 +415,7 @@ static void rest(struct call *call, const struct stream *s)
     if (RB_EMPTY(&s->all.ids) && !call->expects_more) {
         call_reply(call, NULL);
     } else {
-        call_sleep(call, s->owes_progress ? call->calls->now + EARLY_AGAIN_MS : s->notices_at,
+        call_sleep(call, s->has_pending_progress ? call->calls->now + EARLY_AGAIN_MS : s->notices_at,
                    serve);
     }
 }

@@ -137,17 +137,17 @@ static bool sweep_rpc(struct rpc *r, struct share *ends)
 {
     const struct grpc *g = r->session->grpc;
     bool is_stopping = g->config.entrance->is_draining;
-    bool owes = !STAILQ_EMPTY(&r->out) || (r->has_status && r->has_headers);
+    bool has_unsent = !STAILQ_EMPTY(&r->out) || (r->has_status && r->has_headers);
 
     if (r->deadline && !r->has_status && g->calls->now >= r->deadline) {
         end_within(ends, r, rpc_expire);
     } else if (waited(r, FLOW_IN, rpc_lacks_bytes(r)) >=
                (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
         end_within(ends, r, cut_slow_writer);
-    } else if (waited(r, FLOW_OUT, owes && !waits_for_turn(r)) >= patience_for_reader(r)) {
+    } else if (waited(r, FLOW_OUT, has_unsent && !waits_for_turn(r)) >= patience_for_reader(r)) {
         end_within(ends, r, reset_slow_reader);
     }
-    return owes || r->is_ready || rpc_lacks_bytes(r) || (r->deadline && !r->has_status);
+    return has_unsent || r->is_ready || rpc_lacks_bytes(r) || (r->deadline && !r->has_status);
 }
 
 /* Checks the time limits of a session's rpcs, and advances its shutdown. A removed node sends all

@@ -116,7 +116,7 @@ static bool is_in_the_way(struct http_conn *c)
 }
 
 /* Returns true if the server is waiting for this client to send, read or close. */
-static bool owes(const struct http_conn *c)
+static bool waits_for_client(const struct http_conn *c)
 {
     return c->phase == CONN_STREAMS || c->phase == CONN_HTTP2 ? http_conn_unsent(c) > 0
                                                               : c->phase != CONN_WAITS;
@@ -149,11 +149,11 @@ static void sweep_run(struct http_server *h)
     for (struct http_conn *c = TAILQ_FIRST(&h->timed), *next; c; c = next) {
         next = TAILQ_NEXT(c, timed);
         c->since = c->since ? c->since : h->now;
-        if ((owes(c) && h->now >= c->since + patience(c)) || is_in_the_way(c)) {
+        if ((waits_for_client(c) && h->now >= c->since + patience(c)) || is_in_the_way(c)) {
             h->cut_off += c->phase != CONN_ASKS && !has_all(c);
             turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
         } else {
-            http_conn_time(c, c->is_ready || (owes(c) && patience(c) != UINT32_MAX));
+            http_conn_time(c, c->is_ready || (waits_for_client(c) && patience(c) != UINT32_MAX));
         }
     }
     h->sweep_at = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;

@@ -222,7 +222,7 @@ static void answer(struct node *n, const struct raft_msg *m, bool reject)
 {
     struct snapshot_receive *in = &n->incoming;
 
-    in->owes_answer = false;
+    in->answer_pending = false;
     core_step(n, &(struct raft_event){.type = RAFT_EV_PIECE_TAKEN,
                                       .snapshot = {.message = m,
                                                    .offset = in->received,
@@ -274,7 +274,7 @@ void snapshot_receive_take(struct node *n, const struct raft_msg *m)
     /* Withhold the answer so that the sender stops at the end of its window. Any answer would move
      * that window, or make the sender repeat a piece. */
     if (code == 0 && snapshot_receive_has_part(n)) {
-        in->owes_answer = true;
+        in->answer_pending = true;
         return;
     }
     answer(n, m, code != 0);
@@ -303,7 +303,7 @@ bool snapshot_receive_is_written(const struct node *n)
 
 static bool can_answer(const struct node *n)
 {
-    return n->incoming.owes_answer && !snapshot_receive_has_part(n);
+    return n->incoming.answer_pending && !snapshot_receive_has_part(n);
 }
 
 mono_ms snapshot_receive_deadline(const struct node *n)

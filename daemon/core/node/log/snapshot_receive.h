@@ -27,7 +27,7 @@ struct snapshot_receive {
     struct saved_taking *taking;
     bool has_parts; /* checkpoint.c has taken some rows, to be staged */
     /* `last` is not answered yet, so that the sender waits until the disk has caught up */
-    bool owes_answer;
+    bool answer_pending;
 };
 
 /* Handles a snapshot piece from the leader. */

@@ -12,7 +12,7 @@ void hold_begin(const struct turn *x)
     x->a->hold = (struct unit_hold_state){.is_paused = x->in->is_paused};
     x->t->is_open = false;
     UNIT_GROUP_EACH (x->t, s) {
-        s->is_started = s->has_run = s->is_owed = false;
+        s->is_started = s->has_run = s->is_start_pending = false;
     }
 }
 
@@ -36,7 +36,7 @@ void hold_pause(const struct turn *x)
     a->began = x->now;
     UNIT_GROUP_EACH (x->t, s) {
         s->is_started &= unit_is_job(&s->unit);
-        s->has_run = s->is_owed = false;
+        s->has_run = s->is_start_pending = false;
     }
     survey_renew(x, false);
     turn_outdate(x);
@@ -58,21 +58,21 @@ static void end_start(const struct turn *x)
 /* Flags the units whose start has to be repeated: those that are down, and need a daemon that has
  * restarted since they last ran. Their gate may have skipped their start, and systemd soon forgets
  * why a unit is down (U16). */
-static void find_owed(const struct turn *x)
+static void find_skipped_starts(const struct turn *x)
 {
     UNIT_GROUP_EACH (x->t, s) {
         const struct unit *u = &s->unit;
         const uint64_t runs = needs_runs(x->t, s);
 
-        s->is_owed &= !s->is_started;
+        s->is_start_pending &= !s->is_started;
         if (unit_is_active(u) || unit_awaits_restart(u)) {
             s->has_run = true;
             s->runs = runs;
         } else if (s->has_run && unit_is_down(u) && !s->may_run) {
             s->has_run = false;
-            s->is_owed = (!runs || runs != s->runs) && !unit_has_failed(u) && !unit_is_job(u) &&
+            s->is_start_pending = (!runs || runs != s->runs) && !unit_has_failed(u) && !unit_is_job(u) &&
                          !needs_may_idle(x->t, s);
-            s->is_started &= !s->is_owed;
+            s->is_started &= !s->is_start_pending;
         }
     }
 }
@@ -82,7 +82,7 @@ static void find_owed(const struct turn *x)
 static bool awaits_daemons(const struct unit_group *t)
 {
     UNIT_GROUP_EACH (t, s) {
-        if (s->is_picked && (s->is_owed || !unit_group_is_named(t, s)) && !needs_runs(t, s)) {
+        if (s->is_picked && (s->is_start_pending || !unit_group_is_named(t, s)) && !needs_runs(t, s)) {
             return true;
         }
     }
@@ -278,11 +278,11 @@ static bool is_watched(const struct turn *x, const struct slot *s)
         return false;
     }
     if (unit_group_is_named(t, s)) { /* with RestartMode=direct, its start continues across a crash */
-        return (s->is_started && !s->is_owed) || is_paused ||
+        return (s->is_started && !s->is_start_pending) || is_paused ||
                (s->is_picked && x->a->action == UNIT_ACTION_START && !s->may_run &&
                 !unit_is_down(&s->unit));
     }
-    return !s->is_owed && (is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s)));
+    return !s->is_start_pending && (is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s)));
 }
 
 /* Evaluates all watched units, and returns the worst status. Only a unit's state shows whether it
@@ -301,7 +301,7 @@ static struct life_verdict judge(const struct turn *x)
 
         if (is_watched(x, s)) {
             life_judge(&s->life, &s->unit, &rules, x->now, &verdict);
-        } else if (s->is_owed && (unit_group_is_named(x->t, s) || hold_watches(x->t, s))) {
+        } else if (s->is_start_pending && (unit_group_is_named(x->t, s) || hold_watches(x->t, s))) {
             verdict = (struct life_verdict){.news = LIFE_AILS, .restarts = true};
             STEP_PRINT(verdict.why, "%s is starting", s->unit.id);
         } else {
@@ -368,7 +368,7 @@ void hold_work(const struct turn *x)
         return;
     }
     if (a->has_news && a->hold.has_reset && !a->hold.is_paused) {
-        find_owed(x);
+        find_skipped_starts(x);
     }
     const bool is_started = start_next(x);
     if (a->hold.is_paused) {

@@ -123,11 +123,11 @@ static bool is_enabled(const struct unit_group *t, const struct slot *s)
 /* Returns the unit's rank in the start order, or 0 if raftctl does not start it now. A socket
  * starts just before the named unit that it belongs to, because systemd refuses a socket whose
  * service runs already. */
-static uint32_t start_rank(const struct unit_group *t, const struct slot *s, bool only_owed)
+static uint32_t start_rank(const struct unit_group *t, const struct slot *s, bool only_pending)
 {
     const struct unit *u = &s->unit;
 
-    if (!s->is_guarded || s->is_started || (only_owed && !s->is_owed)) {
+    if (!s->is_guarded || s->is_started || (only_pending && !s->is_start_pending)) {
         return 0;
     }
     if (unit_group_is_named(t, s)) {
@@ -135,20 +135,20 @@ static uint32_t start_rank(const struct unit_group *t, const struct slot *s, boo
 
         return is_job ? 0 : 2 + 2 * (uint32_t)(s - t->slots);
     }
-    if (!s->is_owed && !is_enabled(t, s) && !(unit_is_daemon(u) && needs_is_pulled_early(t, s))) {
+    if (!s->is_start_pending && !is_enabled(t, s) && !(unit_is_daemon(u) && needs_is_pulled_early(t, s))) {
         return 0;
     }
     return unit_is(u, ".socket") || unit_is(u, ".automount") ? 1 + 2 * s->place
                                                              : 2 + 2 * UNIT_GROUP_NAMED_MAX;
 }
 
-struct slot *order_pick_start(struct unit_group *t, bool only_owed)
+struct slot *order_pick_start(struct unit_group *t, bool only_pending)
 {
     struct slot *first = NULL;
     uint32_t lowest = UINT32_MAX;
 
     UNIT_GROUP_EACH (t, s) {
-        const uint32_t rank = start_rank(t, s, only_owed);
+        const uint32_t rank = start_rank(t, s, only_pending);
 
         if (rank && rank < lowest) {
             first = s;
@@ -156,7 +156,7 @@ struct slot *order_pick_start(struct unit_group *t, bool only_owed)
         }
     }
     UNIT_GROUP_EACH (t, s) {
-        s->is_picked = start_rank(t, s, only_owed) == lowest;
+        s->is_picked = start_rank(t, s, only_pending) == lowest;
     }
     return first;
 }

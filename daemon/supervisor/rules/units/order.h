@@ -16,7 +16,7 @@ bool order_warns(const struct unit_group *t, const struct slot *s, char why[UNIT
 
 /* These set `is_picked` of the units that start or stop next. They return the first such unit, or
  * NULL if none is left. */
-struct slot *order_pick_start(struct unit_group *t, bool only_owed);
+struct slot *order_pick_start(struct unit_group *t, bool only_pending);
 struct slot *order_pick_stop(struct unit_group *t,
                              bool (*is_left)(const struct unit_group *t, const struct slot *s));
 

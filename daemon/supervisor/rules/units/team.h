@@ -35,7 +35,7 @@ struct slot {
     bool is_started;  /* it was started in this claim */
     bool may_run;     /* it was asked to start after the last poll */
     bool has_run;     /* it was started or seen running, and has not been seen down since */
-    bool is_owed;     /* its gate may have skipped a start, so that start is repeated */
+    bool is_start_pending;     /* its gate may have skipped a start, so that start is repeated */
     uint64_t runs;    /* needs_runs() when `has_run` was last set */
     mono_ms told_at;  /* when it was asked to stop in this round; or 0 */
     bool resists;     /* it is a mount, and systemctl has failed to stop it in this round */
