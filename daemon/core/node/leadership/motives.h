@@ -23,7 +23,7 @@ struct motives {
     struct {
         uint32_t moves; /* consecutive moves without a loss on the leader */
         raft_term term; /* the term of this node's leadership that `moves` leads up to */
-    } brake;
+    } backoff;
     raft_term undrained_in; /* the last term that this node led while it was not drained */
     struct {
         raft_id id;     /* handed over to this node on request or to stop; 0 if none */
