@@ -15,7 +15,7 @@
 #include "base/utf8.h"
 #include "client/client.h"
 
-enum { PATIENCE_MS = 300 }; /* the longest wait for the user database, and for raftd */
+enum { AUDIT_TIMEOUT_MS = 300 }; /* the longest wait for the user database, and for raftd */
 
 /* ---- The user ---- */
 
@@ -71,7 +71,7 @@ static void name_user(char *out, size_t size)
     for (int i = 0; i < USERS; i++) {
         (void)snprintf(u.accounts[i].name, sizeof u.accounts[i].name, "uid %u", u.ids[i]);
     }
-    (void)thread_call_within(PATIENCE_MS, "raftctl-user", look_up, &u, sizeof u);
+    (void)thread_call_within(AUDIT_TIMEOUT_MS, "raftctl-user", look_up, &u, sizeof u);
     (void)snprintf(out, size, "%.32s%s%.28s", u.accounts[LOGIN].name, is_other ? " as " : "",
                    is_other ? u.accounts[EFFECTIVE].name : "");
     utf8_make_printable(out, strlen(out));
@@ -116,7 +116,7 @@ static struct blob *arguments_of(const struct invocation *inv)
  * command. Errors are ignored. */
 static void tell(const struct ctl *ctl, const char *name, struct admin_request *req)
 {
-    const uint64_t deadline = ctl_deadline(PATIENCE_MS);
+    const uint64_t deadline = ctl_deadline(AUDIT_TIMEOUT_MS);
     struct client *client = NULL;
     struct admin_reply reply;
     struct ctl_error ignored;

@@ -244,7 +244,7 @@ static int serve(struct config *config, const struct config_source *source, stru
     struct server *server = NULL;
 
     log_init(config->log_level, config->log_format);
-    log_use_thread(server_patience_ms(config));
+    log_use_thread(server_file_timeout_ms(config));
     evlog_init();
     raftd_config_warn(warnings);
     raise_descriptor_limit();

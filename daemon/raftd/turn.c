@@ -93,7 +93,7 @@ static void remove_socket(const struct server *s)
 {
     struct unix_socket_file file = *admin_socket_file(s->admin);
 
-    (void)thread_call_within(server_patience_ms(s->config), "raftd-socket", remove_file, &file,
+    (void)thread_call_within(server_file_timeout_ms(s->config), "raftd-socket", remove_file, &file,
                              sizeof file);
 }
 

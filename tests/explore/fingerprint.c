@@ -47,7 +47,7 @@ void fingerprint_init(void)
         X(vote_until) X(election_deadline) X(heartbeat_deadline) X(claim_told) X(claim_held)
         X(claims_given) X(claims_received) X(claims_before)
         /* Left out: */
-        X(now) X(seq_start) X(saves_taken) X(saves_done) X(hard_taken) X(takeover_ms) X(patience)
+        X(now) X(seq_start) X(saves_taken) X(saves_done) X(hard_taken) X(takeover_ms) X(timing)
         X(heard.term) X(led_until) X(transfer_failed) X(transfer_failed_at)
         X(leader_since) X(commit_moved) X(commit_notice_deadline) X(round_after) X(round_at))
     MASK(of_transfer, transfer, X(seq) X(deadline) X(waits_until) X(claims_end) X(stop_began) X(stop_by))

@@ -348,7 +348,7 @@ static void run_transfer(struct golden *g, const struct words *w)
                            .transfer = {.target = best ? 0 : core_id(g, w->word[2]),
                                         .among = {(raft_id)number_of(w, "among", 0)},
                                         .asker = (raft_id)number_of(w, "asker", 0),
-                                        .patience_ms = (uint32_t)number_of(w, "patience", 0),
+                                        .timeout_ms = (uint32_t)number_of(w, "patience", 0),
                                         .grace_ms = (uint32_t)number_of(w, "grace", 0)}};
 
     golden_step(g, running(g, w->word[1])->id, &e);

@@ -78,7 +78,7 @@ static void leave(struct call *call)
     struct lock_candidate *c = call->candidate;
 
     call_write(call, c->owns_lease ? revocation(call) : lock_queue_leave(&c->queue), left);
-    call->deadline += c->leaves++ * call_patience(call);
+    call->deadline += c->leaves++ * call_answer_timeout(call);
 }
 
 /* ---- Ends that the client learns of ---- */

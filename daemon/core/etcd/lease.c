@@ -94,13 +94,13 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
 {
     const struct calls *calls = call->calls;
     mono_ms ends = etcd_hold_ends(call);
-    bool is_patient = calls->now < call->began + call_patience(call);
+    bool is_within_timeout = calls->now < call->began + call_answer_timeout(call);
 
     if (call->code != -RD_ENO_LEADER && call->code != -RD_ENO_QUORUM &&
         call->code != -RD_ETIMEOUT) {
         return !etcd_failed(call);
     }
-    if (calls->now < ends || (is_patient && (!ends || !calls->leaderless_since))) {
+    if (calls->now < ends || (is_within_timeout && (!ends || !calls->leaderless_since))) {
         call->sink->hold(call->client);
         ask(call, what, next);
     } else {

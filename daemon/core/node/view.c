@@ -80,9 +80,9 @@ static mono_ms led_last(const struct node *n, const struct raft_view *view)
 static bool misses_quorum(const struct node *n, mono_ms last, mono_ms now)
 {
     mono_ms since = mono_later(last, n->started);
-    mono_ms patience = 3 * (mono_ms)n->config.raft.election_timeout_ms;
+    mono_ms timeout = 3 * (mono_ms)n->config.raft.election_timeout_ms;
 
-    return now >= since + patience &&
+    return now >= since + timeout &&
            node_voters_reachable(n, now) < membership_quorum(raft_membership(n->raft));
 }
 

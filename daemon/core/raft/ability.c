@@ -28,7 +28,7 @@ void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk)
 static bool is_behind(const struct raft *r, const struct progress *p, mono_ms now)
 {
     mono_ms limit =
-        max_u64(raft_lag_limit(r->config.election_timeout_ms), 2 * patience_for_entries(r));
+        max_u64(raft_lag_limit(r->config.election_timeout_ms), 2 * timing_replication_wait(r));
     mono_ms since = mono_later(p->round_began, r->leader_since);
 
     return p->match < p->round_last && (now >= since + limit || p->round_took >= limit);

@@ -35,7 +35,7 @@ int change_gate(const struct raft *r, struct raft_reason *why)
  * 4.2.1). If all disks and links are slow, the time that a vote takes is allowed instead. */
 static bool has_caught_up(const struct raft *r, const struct progress *p)
 {
-    return p && p->had_all_at && r->now < p->had_all_at + patience_for_entries(r);
+    return p && p->had_all_at && r->now < p->had_all_at + timing_replication_wait(r);
 }
 
 /* Returns true if the member's current catch-up round can still end in time. In that case it is too
@@ -45,7 +45,7 @@ static bool round_is_open(const struct raft *r, const struct progress *p)
 {
     bool is_down = p->contact && !progress_answers(p);
 
-    return !is_down && r->now < p->round_began + patience_for_entries(r);
+    return !is_down && r->now < p->round_began + timing_replication_wait(r);
 }
 
 static int check_caught_up(const struct raft *r, const struct raft_change *c,

@@ -82,7 +82,7 @@ bool follower_hears(struct raft *r, const struct raft_msg *m)
         role_follow(r, r->term, m->from, "@ leads this term", m->from);
     }
     loyalty_heard(r, m);
-    patience_leader_heard(r);
+    timing_leader_heard(r);
     r->vote_until = 0;
     r->pre_votes = 0;
     r->removed = false; /* a leader has contacted this node, so it takes part again (trap 9) */

@@ -45,7 +45,7 @@ void leader_flush(struct raft *r)
  * one, the earliest time at which an answer could have come. */
 static mono_ms heard_since(const struct raft *r, const struct progress *p)
 {
-    return p->contact > r->leader_since ? p->contact : r->leader_since + r->patience.reply_ms;
+    return p->contact > r->leader_since ? p->contact : r->leader_since + r->timing.reply_ms;
 }
 
 static uint64_t value_contact(const struct raft *r, raft_id voter, mono_ms now)

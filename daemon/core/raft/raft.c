@@ -14,7 +14,7 @@ struct raft *raft_new(const struct raft_config *config, raft_load_cb *load, void
     rd_assert(config->inflight_msgs_max > 0);
     r->config = *config;
     r->lease_base_ms = config->election_timeout_ms;
-    r->patience.had_leader = true; /* no term without a leader is known */
+    r->timing.had_leader = true; /* no term without a leader is known */
     r->untaken = 1;
     r->election_deadline = UINT64_MAX;
     r->commit_notice_deadline = UINT64_MAX;
@@ -267,7 +267,7 @@ static int on_persisted(struct raft *r, const struct raft_event *e)
 static int on_paused(struct raft *r, const struct raft_event *e)
 {
     (void)e;
-    patience_paused(r);
+    timing_paused(r);
     if (r->state == RAFT_LEADER) {
         r->leader_since = r->commit_moved = r->now;
         r->heartbeat_deadline = r->now;
@@ -511,9 +511,9 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
                 : 0,
         .claims_after = claims_after(r),
         .claims_from = r->now < r->claims_received.until ? r->claims_received.peer : 0,
-        .votes_are_slow = patience_is_tried(r),
-        .save_ms = r->patience.save_ms,
-        .reply_ms = r->patience.reply_ms,
+        .votes_are_slow = timing_votes_are_slow(r),
+        .save_ms = r->timing.save_ms,
+        .reply_ms = r->timing.reply_ms,
         .takeover_ms = r->takeover_ms,
     };
 }

@@ -115,7 +115,7 @@ struct raft_transfer {
     raft_id asker; /* the member on which the command was given; 0: none */
     /* The time that the handover may take. The leader uses a part of it to wait for its claims to
      * end and its programs to stop. With 0 it does not wait. */
-    uint32_t patience_ms;
+    uint32_t timeout_ms;
     uint32_t grace_ms; /* additional time, only for those programs to stop */
     bool no_pin;       /* the named target may hand over again for its own reasons */
 };

@@ -242,7 +242,7 @@ void replication_on_reply(struct raft *r, const struct raft_msg *m)
         on_rejected(r, p, m);
     } else if (progress_acked(p, m->index, r->config.inflight_msgs_max, r->now)) {
         mono_ms sent = mono_later(m->stamp, r->leader_since);
-        p->append_ms = patience_learn(p->append_ms, r->now - sent);
+        p->append_ms = timing_update_estimate(p->append_ms, r->now - sent);
         replication_commit(r);
     }
     replication_answered(r, p);

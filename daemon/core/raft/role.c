@@ -58,7 +58,7 @@ static void stop_leading(struct raft *r)
 /* Moves to a new term and clears the vote, because each term has its own vote (trap 26). */
 static void enter_term(struct raft *r, raft_term term)
 {
-    patience_term_began(r);
+    timing_term_began(r);
     r->term = term;
     r->vote = 0;
     r->vote_until = 0;
@@ -126,7 +126,7 @@ void role_become_candidate(struct raft *r, bool transfer)
     enter_term(r, r->term + 1);
     r->vote = r->config.id;
     r->votes_count = 0; /* its own vote counts when it is durable */
-    uint32_t time = patience_vote_began(r);
+    uint32_t time = timing_vote_began(r);
     role_timer_set(r, time, time + time / 2);
     role_ask_votes(r, RAFT_MSG_VOTE, r->term, transfer);
 }

@@ -59,7 +59,7 @@ bool raft_save_take(struct raft *r, uint64_t bytes_max, struct raft_save *save)
                                .loyal_ms = r->loyal_ms};
     r->saves_taken++;
     r->probe_wanted = false;
-    patience_save_taken(r);
+    timing_save_taken(r);
     if (r->hard_dirty) {
         r->hard_dirty = false;
         r->hard_taken = r->saves_taken;
@@ -87,7 +87,7 @@ void save_on_persisted(struct raft *r, const struct raft_event *event)
 
     rd_assert(r->saves_done < r->saves_taken);
     r->saves_done++;
-    patience_saved(r);
+    timing_save_finished(r);
     /* Entries that were replaced since they were handed out are not durable (trap 13). If
      * entries have to be written again, an earlier save does not count for them, because the
      * next save may hold only a part. */

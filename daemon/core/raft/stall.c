@@ -71,7 +71,7 @@ mono_ms stall_deadline(const struct raft *r)
         !has_storing_voter(r)) {
         return UINT64_MAX;
     }
-    mono_ms usual = 2 * patience_for_entries(r);
+    mono_ms usual = 2 * timing_replication_wait(r);
     return r->commit_moved + max_u64(usual, r->stall_ms) + time_on_the_way(r);
 }
 

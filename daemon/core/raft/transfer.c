@@ -40,8 +40,8 @@ void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms)
  * uses its own times. */
 static mono_ms takeover_time(const struct raft *r, const struct progress *p)
 {
-    mono_ms known = patience_within(r, 3 * (mono_ms)p->append_ms);
-    mono_ms own = patience_for_entries(r);
+    mono_ms known = timing_clamp(r, 3 * (mono_ms)p->append_ms);
+    mono_ms own = timing_replication_wait(r);
 
     return max_u64(known, own);
 }
@@ -93,12 +93,12 @@ void transfer_follow_clock(struct raft *r)
 
 /* Returns the latest end of the wait for the claims. The rest of the handover keeps half of the
  * request's timeout, and at least the time of an election. */
-static mono_ms latest_start(const struct raft *r, uint32_t patience_ms)
+static mono_ms latest_start(const struct raft *r, uint32_t timeout_ms)
 {
     const mono_ms kept =
-        max_u64(patience_ms / 2, takeover_time(r, peers_find(r, r->transfer.target)));
+        max_u64(timeout_ms / 2, takeover_time(r, peers_find(r, r->transfer.target)));
 
-    return r->now + patience_ms - min_u64(kept, patience_ms);
+    return r->now + timeout_ms - min_u64(kept, timeout_ms);
 }
 
 /* Returns the time by which the programs must have stopped. The rest of the handover keeps the time
@@ -107,8 +107,8 @@ static mono_ms latest_stop(const struct raft *r, const struct raft_transfer *req
 {
     const mono_ms kept = 2 * takeover_time(r, peers_find(r, r->transfer.target));
 
-    return r->now + request->grace_ms + request->patience_ms -
-           min_u64(kept, request->patience_ms / 2);
+    return r->now + request->grace_ms + request->timeout_ms -
+           min_u64(kept, request->timeout_ms / 2);
 }
 
 /* Sets the end of the current wait, and the target's deadline, which counts from that end. */
@@ -122,9 +122,9 @@ static void wait_until(struct raft *r, mono_ms end)
     transfer_follow_clock(r);
 }
 
-static void begin_wait(struct raft *r, uint32_t patience_ms)
+static void begin_wait(struct raft *r, uint32_t timeout_ms)
 {
-    const mono_ms left = patience_ms ? left_until(r, r->claim_told) : 0;
+    const mono_ms left = timeout_ms ? left_until(r, r->claim_told) : 0;
 
     enter(r, TRANSFER_WAIT);
     r->transfer.claims_end = left ? r->claim_told : 0;
@@ -139,7 +139,7 @@ static void limit_waits(struct raft *r, const struct raft_transfer *request)
     t->stop_by = mono_earlier(t->stop_by, latest_stop(r, request));
     if (transfer_is_waiting(t->phase)) {
         const mono_ms latest =
-            t->phase == TRANSFER_STOP ? t->stop_by : latest_start(r, request->patience_ms);
+            t->phase == TRANSFER_STOP ? t->stop_by : latest_start(r, request->timeout_ms);
 
         wait_until(r, mono_earlier(t->waits_until, latest));
     }
@@ -208,7 +208,7 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
     if (code == 0 && !joins) {
         t.target = target;
         r->transfer = t;
-        begin_wait(r, request->patience_ms);
+        begin_wait(r, request->timeout_ms);
     }
     if (code == 0) {
         limit_waits(r, request);

@@ -63,13 +63,13 @@ static void judge(const struct look *l, struct buf *line)
  * finding, because they hear the leader and would find nothing wrong themselves. */
 static void note_lease(struct survey *survey, struct node *node, const struct look *l)
 {
-    enum { PATIENCE_MS = 3000 }; /* a new leader needs a commit first */
+    enum { NO_LEASE_TIMEOUT_MS = 3000 }; /* a new leader needs a commit first */
     const bool lacks = l->public.state == NODE_LEADER && !l->public.leader;
 
     if (!lacks || !survey->unleased_since) {
         survey->unleased_since = lacks ? l->in->now : 0;
     }
-    const bool has_lasted = lacks && l->in->now >= survey->unleased_since + PATIENCE_MS;
+    const bool has_lasted = lacks && l->in->now >= survey->unleased_since + NO_LEASE_TIMEOUT_MS;
     node_set_finding(node, PROBLEM_NO_CLAIM, has_lasted ? l->public.reason : NULL);
 }
 

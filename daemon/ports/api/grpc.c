@@ -83,7 +83,7 @@ static mono_ms waited(struct rpc *r, enum flow flow, bool waits)
 
 /* Returns how many ms the client may leave this rpc's output unread. A running stream may keep its
  * window closed forever, unless its memory is needed or raftd is stopping. */
-static mono_ms patience_for_reader(const struct rpc *r)
+static mono_ms reader_timeout_ms(const struct rpc *r)
 {
     const struct grpc *g = r->session->grpc;
 
@@ -144,7 +144,7 @@ static bool sweep_rpc(struct rpc *r, struct share *ends)
     } else if (waited(r, FLOW_IN, rpc_lacks_bytes(r)) >=
                (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
         end_within(ends, r, cut_slow_writer);
-    } else if (waited(r, FLOW_OUT, has_unsent && !waits_for_turn(r)) >= patience_for_reader(r)) {
+    } else if (waited(r, FLOW_OUT, has_unsent && !waits_for_turn(r)) >= reader_timeout_ms(r)) {
         end_within(ends, r, reset_slow_reader);
     }
     return has_unsent || r->is_ready || rpc_lacks_bytes(r) || (r->deadline && !r->has_status);

@@ -43,7 +43,7 @@ void http_conn_rest(struct http_conn *c)
 void http_conn_enter(struct http_conn *c, enum conn_phase phase)
 {
     c->phase = phase;
-    c->patience_ms = phase == CONN_ASKS ? c->http->config.idle_ms : HTTP_STALL_MS;
+    c->timeout_ms = phase == CONN_ASKS ? c->http->config.idle_ms : HTTP_STALL_MS;
     c->since = 0;
     http_conn_time(c, true);
     http_conn_place(c, true);

@@ -203,7 +203,7 @@ void intake_read(struct http_conn *c, struct cursor *in)
         if (c->is_used) {
             http_conn_enter(c, CONN_ASKS); /* restarts the timeout */
         }
-        c->patience_ms = HTTP_REQUEST_MS;
+        c->timeout_ms = HTTP_REQUEST_MS;
     }
     struct http_message *m = &c->request->message;
     if (m->size == 0) {

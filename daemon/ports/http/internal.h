@@ -54,7 +54,7 @@ struct http_conn {
     size_t sent;
     size_t received; /* bytes of the current request */
     enum conn_phase phase;
-    uint32_t patience_ms;
+    uint32_t timeout_ms;
     mono_ms since;        /* start of the timeout; 0 if the next sweep starts it */
     mono_ms behind_since; /* since when HTTP_UNREAD_MAX bytes are unread; else 0 */
     char begin[16];       /* the first bytes of the current request */

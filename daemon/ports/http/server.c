@@ -131,10 +131,10 @@ static bool has_all(const struct http_conn *c)
 
 /* Returns the connection's current timeout in ms. While the server drains, a client gets only a
  * moment to complete its request or to read its answer. */
-static mono_ms patience(const struct http_conn *c)
+static mono_ms timeout_of(const struct http_conn *c)
 {
     if (!c->http->is_draining) {
-        return c->patience_ms;
+        return c->timeout_ms;
     }
     if (c->phase != CONN_ASKS) {
         return has_all(c) ? HTTP_SWEEP_MS : HTTP_CROWDED_MS;
@@ -149,11 +149,11 @@ static void sweep_run(struct http_server *h)
     for (struct http_conn *c = TAILQ_FIRST(&h->timed), *next; c; c = next) {
         next = TAILQ_NEXT(c, timed);
         c->since = c->since ? c->since : h->now;
-        if ((waits_for_client(c) && h->now >= c->since + patience(c)) || is_in_the_way(c)) {
+        if ((waits_for_client(c) && h->now >= c->since + timeout_of(c)) || is_in_the_way(c)) {
             h->cut_off += c->phase != CONN_ASKS && !has_all(c);
             turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
         } else {
-            http_conn_time(c, c->is_ready || (waits_for_client(c) && patience(c) != UINT32_MAX));
+            http_conn_time(c, c->is_ready || (waits_for_client(c) && timeout_of(c) != UINT32_MAX));
         }
     }
     h->sweep_at = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;

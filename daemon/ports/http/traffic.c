@@ -278,7 +278,7 @@ struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp)
     struct http_conn *c = mem_alloc(sizeof *c);
 
     *c =
-        (struct http_conn){.http = h, .fd = fd, .phase = CONN_ASKS, .patience_ms = HTTP_REQUEST_MS};
+        (struct http_conn){.http = h, .fd = fd, .phase = CONN_ASKS, .timeout_ms = HTTP_REQUEST_MS};
     if (is_tcp) { /* the client may have connected before an inherited listener was tuned */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     }

@@ -120,9 +120,9 @@ static int give_up(const struct wait *w, struct ctl_error *e)
  * start. */
 static int await_settled(struct wait *w, struct ctl_error *e)
 {
-    const bool is_patient = !w->inv->set[OPT_TIMEOUT];
+    const bool has_no_timeout = !w->inv->set[OPT_TIMEOUT];
     const uint64_t limit_ms = command_timeout(w->ctl, w->inv) +
-                              (is_patient ? 2 * answer_number(w->lock, "ttl_ms", 0) : 0);
+                              (has_no_timeout ? 2 * answer_number(w->lock, "ttl_ms", 0) : 0);
     mono_ms deadline = ctl_deadline(limit_ms);
     bool has_told = false;
 
@@ -146,7 +146,7 @@ static int await_settled(struct wait *w, struct ctl_error *e)
         if (code && !ctl_may_pass(code)) {
             return code;
         }
-        deadline = !code && is_patient && is_under_way(w->lock) ? ctl_deadline(limit_ms) : deadline;
+        deadline = !code && has_no_timeout && is_under_way(w->lock) ? ctl_deadline(limit_ms) : deadline;
     }
     return 0;
 }

@@ -59,7 +59,7 @@ struct wait {
     const json_t *chosen;
     json_t *now; /* the current holder, from the last poll; owned */
     uint64_t began, limit_ms;
-    bool is_patient; /* each answer of raftd restarts the time limit */
+    bool answers_extend_limit; /* each answer of raftd restarts the time limit */
 };
 
 static bool has_left(const struct wait *w)
@@ -149,7 +149,7 @@ static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
         if (code ? !ctl_may_pass(code) : has_left(w) && !is_starting(w)) {
             return code;
         }
-        deadline = code == 0 && w->is_patient ? ctl_deadline(w->limit_ms) : deadline;
+        deadline = code == 0 && w->answers_extend_limit ? ctl_deadline(w->limit_ms) : deadline;
         if (mono_now_ms() >= deadline) {
             return give_up(w, e);
         }
@@ -170,7 +170,7 @@ static int await_next(struct wait *w, const struct invocation *inv, struct ctl_e
 
     w->limit_ms = command_timeout(w->ctl, inv) +
                   (inv->set[OPT_TIMEOUT] ? 0 : 2 * answer_number(w->previous, "ttl_ms", 0));
-    w->is_patient = w->chosen && !inv->set[OPT_TIMEOUT];
+    w->answers_extend_limit = w->chosen && !inv->set[OPT_TIMEOUT];
     w->now = json_deep_copy(w->previous);
     int code = keep_looking(w, &told, e);
     buf_done(&told);

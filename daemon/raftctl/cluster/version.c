@@ -4,11 +4,11 @@
 #include "client/call.h"
 #include "client/output.h"
 
-enum { PATIENCE_MS = 1000 }; /* the wait for raftd if --timeout is not given */
+enum { VERSION_TIMEOUT_MS = 1000 }; /* the wait for raftd if --timeout is not given */
 
 int version_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    const struct admin_request req = {.timeout_ms = inv->set[OPT_TIMEOUT] ? 0 : PATIENCE_MS};
+    const struct admin_request req = {.timeout_ms = inv->set[OPT_TIMEOUT] ? 0 : VERSION_TIMEOUT_MS};
     struct ctl_error why = {0};
     struct buf out = BUF_INIT;
 

@@ -82,7 +82,7 @@ void drain_forget(struct drain *d); /* Drops the state of all tracked locks. */
 void drain_done(struct drain *d);
 
 /* Returns the timeout for one request or check, in ms. */
-uint32_t drain_patience(const struct drain *d);
+uint32_t drain_timeout_ms(const struct drain *d);
 /* Sends a request to raftd, and releases the request's key. Returns the answer, which the caller
  * owns, or NULL with the error. */
 json_t *drain_ask(struct drain *d, struct admin_request req, struct ctl_error *e);

@@ -178,7 +178,7 @@ static struct runner_task task_of(const char *const *argv, uint64_t limit_ms)
  * and the reason for a failure is appended to it. */
 static bool passes(struct drain *d, const char *const *argv, struct buf *why, bool *has_output)
 {
-    const struct runner_task task = task_of(argv, drain_patience(d));
+    const struct runner_task task = task_of(argv, drain_timeout_ms(d));
     const mono_ms slow_at = ctl_deadline(PROGRESS_UNHEARD_MS);
     struct runner r;
 

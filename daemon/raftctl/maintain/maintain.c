@@ -205,7 +205,7 @@ static bool reclaim(struct run *r)
 /* Returns the time in ms that programs get to stop, which --wait-timeout must not shorten. */
 static uint32_t grace_of(const struct run *r)
 {
-    return command_grace(r->inv) + command_timeout(r->ctl, r->inv) - drain_patience(&r->look.drain);
+    return command_grace(r->inv) + command_timeout(r->ctl, r->inv) - drain_timeout_ms(&r->look.drain);
 }
 
 /* Asks raftd to hand over the leadership. If that fails, raftd tries again when it stops. */

@@ -60,7 +60,7 @@ static struct runner run(const struct drain *d, const struct launch *launch, siz
                                          .text = output,
                                          .group = RUNNER_NEW_SESSION,
                                          .announce = imitate,
-                                         .limit_ms = drain_patience(d)});
+                                         .limit_ms = drain_timeout_ms(d)});
     imitated = NULL;
     mem_free((void *)argv);
     return r;
@@ -221,7 +221,7 @@ enum start_verdict start_check(struct drain *d, bool raftd_has_mistake, struct b
     enum start_verdict verdict = START_ACCEPTED;
 
     why->size = 0;
-    if (!launches_add_units(&launches, drain_patience(d))) {
+    if (!launches_add_units(&launches, drain_timeout_ms(d))) {
         buf_put_str(why, "systemctl has not said which units run raftd and raftctl");
         verdict = START_UNKNOWN;
     }

@@ -6,7 +6,7 @@
 
 enum { UNCOUNTED = 256 }; /* the descriptors that the port never gets already cover this many */
 
-uint32_t server_patience_ms(const struct config *c)
+uint32_t server_file_timeout_ms(const struct config *c)
 {
     return (uint32_t)c->election_timeout_ms / 10;
 }

@@ -315,7 +315,7 @@ enum peer_disk server_disk(const struct server *s);
 /* limits.c */
 /* Returns how long the loop thread may wait for another thread that uses a file. The time is so
  * short that no claim expires because of it. */
-uint32_t server_patience_ms(const struct config *c);
+uint32_t server_file_timeout_ms(const struct config *c);
 uint64_t server_descriptors(void); /* Returns the process's limit of open files. */
 /* Returns the settings of the admin socket. The result borrows its path from `c`. */
 struct admin_config server_admin_config(const struct config *c);

@@ -99,7 +99,7 @@ void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client)
 
     c->wanted = c->begun + 1;
     *w = (struct shared_read_waiter){.read = c->wanted,
-                                     .until = c->entrance->calls->now + SHARED_READ_PATIENCE_MS,
+                                     .until = c->entrance->calls->now + SHARED_READ_TIMEOUT_MS,
                                      .cb = cb,
                                      .client = client};
     STAILQ_INSERT_TAIL(&c->waiters, w, link);

@@ -13,7 +13,7 @@
 enum {
     /* Longer than an election with the default timeouts, and shorter than the 2 s for which HAProxy
      * waits by default. */
-    SHARED_READ_PATIENCE_MS = 1200,
+    SHARED_READ_TIMEOUT_MS = 1200,
     SHARED_READ_ANSWERS_MAX = 64, /* per turn */
 };
 

@@ -66,7 +66,7 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
     snapshot->audit = server_auditor.open();
     snapshot->job = background_job_open(s->base, "raftd-rows", read_rows, snapshot);
     background_job_begin(snapshot->job);
-    if (!background_job_collect(snapshot->job, server_patience_ms(s->config))) {
+    if (!background_job_collect(snapshot->job, server_file_timeout_ms(s->config))) {
         server_snapshot_close(s, snapshot);
         return NULL;
     }

@@ -311,7 +311,7 @@ static bool take(const struct step *x, enum deadline_verdict *out)
 
 /* ---- The release ---- */
 
-static uint64_t patience_ms(const struct step *x)
+static uint64_t release_timeout_ms(const struct step *x)
 {
     if (x->t->is_orphan) {
         return min_u64(x->s->settings.ttl_ms, ORPHAN_MS_MAX);
@@ -360,7 +360,7 @@ static bool release(const struct step *x)
     const bool is_answer = x->in->type == EVENT_ANSWER && x->in->answer.to == QUERY_REMOVE_LEASE;
 
     if (!x->t->release_by) {
-        x->t->release_by = x->now + patience_ms(x);
+        x->t->release_by = x->now + release_timeout_ms(x);
         x->s->retry.at = x->now;
         return !x->t->lease || send_release(x);
     }

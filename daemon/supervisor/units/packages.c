@@ -255,7 +255,7 @@ struct installation_sight packages_look(struct packages *p, const struct unit_gr
     look_at_dpkg(p, t);
     if (is_locked(p, "var/lib/rpm/.rpm.lock") || is_locked(p, "usr/lib/sysimage/rpm/.rpm.lock")) {
         other.manager = "rpm";
-    } else if (is_recent(changed_at(p, "var/lib/pacman/db.lck"), INSTALLATION_PATIENCE_MS / 1000)) {
+    } else if (is_recent(changed_at(p, "var/lib/pacman/db.lck"), INSTALLATION_TIMEOUT_MS / 1000)) {
         other.manager = "pacman";
     }
     return other.manager && other.kind > p->of_dpkg.kind ? other : p->of_dpkg;

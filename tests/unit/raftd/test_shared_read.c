@@ -64,7 +64,7 @@ static void test_a_client_waits_only_for_its_patience(void **state)
     open_follower(state);
     desk.take = NULL; /* no read ends */
     shared_read_wait(&shared_read, note, &w);
-    desk_run(SHARED_READ_PATIENCE_MS - 2);
+    desk_run(SHARED_READ_TIMEOUT_MS - 2);
     assert_false(w.is_answered);
     desk_run(3);
     assert_true(w.has_doubt);

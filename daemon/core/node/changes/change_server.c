@@ -114,7 +114,7 @@ static int begin_handover(struct node *n, const struct node_task *t, raft_id tar
     const struct raft_transfer request = {
         .target = target,
         .asker = t->origin,
-        .patience_ms = handover_time_until(n, t->asked_at + t->change.patience_ms),
+        .timeout_ms = handover_time_until(n, t->asked_at + t->change.timeout_ms),
         .grace_ms = t->change.grace_ms,
         .no_pin = t->change.no_pin};
 
@@ -157,7 +157,7 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
     if (t->hands_over) {
         return true;
     }
-    if (handover_delays(n, c, t->asked_at + t->change.patience_ms / 2)) {
+    if (handover_delays(n, c, t->asked_at + t->change.timeout_ms / 2)) {
         task_retry_soon(n, t);
         return true;
     }
@@ -299,8 +299,8 @@ void change_server_unreachable(struct node *n, raft_id peer, int code, const cha
     for (uint32_t i = n->tasks.count; i > 0; i--) {
         struct node_task *t = &n->tasks.items[i - 1];
         /* the server may be starting */
-        bool patient = code == -RD_EUNREACHABLE && n->now < t->dial_since + DIAL_RETRY_MS;
-        if (t->state != NODE_TASK_DIALLING || t->change.id != peer || patient) {
+        bool may_start = code == -RD_EUNREACHABLE && n->now < t->dial_since + DIAL_RETRY_MS;
+        if (t->state != NODE_TASK_DIALLING || t->change.id != peer || may_start) {
             continue;
         }
         if (code == -RD_EREMOVED) {

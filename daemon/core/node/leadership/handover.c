@@ -8,7 +8,7 @@
 
 /* Returns how long a handover may take after the leadership was offered: one election for the
  * successor, and another in case the successor does not win. */
-static mono_ms patience(const struct node *n)
+static mono_ms successor_timeout(const struct node *n)
 {
     mono_ms timeout = n->config.raft.election_timeout_ms;
     const struct raft_view view = view_of(n);
@@ -147,7 +147,7 @@ void handover_ended(struct node *n, int code, const struct raft_reason *why)
     }
     if (code == 0) {
         n->handover.current.phase = NODE_HANDOVER_GIVEN;
-        n->handover.current.given_until = n->now + patience(n);
+        n->handover.current.given_until = n->now + successor_timeout(n);
         return;
     }
     names_reason_text(n, why, text, sizeof text);
@@ -201,7 +201,7 @@ static void turn_given(struct node *n)
         (void)snprintf(
             why, sizeof why,
             "%s was told to take over, but no leader has committed an entry within %" PRIu64 " ms",
-            node_short_label(n, n->handover.current.target).text, patience(n));
+            node_short_label(n, n->handover.current.target).text, successor_timeout(n));
         over(n, -RD_ETRANSFER_FAILED, 0, 0, why);
     }
 }
@@ -222,7 +222,7 @@ void node_retire(struct node *n, mono_ms deadline)
     n->handover.stop_by = n->now + n->handover.stop_ms;
     core_step(n, &(struct raft_event){.type = RAFT_EV_RETIRE});
     if (view.transfer && view.phase < TRANSFER_HOLD) { /* its timeouts may be too long now */
-        (void)begin(n, &(struct raft_transfer){.patience_ms = time_ms});
+        (void)begin(n, &(struct raft_transfer){.timeout_ms = time_ms});
     }
 }
 
@@ -317,7 +317,7 @@ void handover_retire_turn(struct node *n)
     } else if (n->now >= n->handover.retry_at) {
         n->handover.retry_at = n->now + n->config.raft.heartbeat_ms / 2 + 1;
         const struct raft_transfer request = {
-            .patience_ms = handover_time_until(n, n->handover.retire_deadline)};
+            .timeout_ms = handover_time_until(n, n->handover.retire_deadline)};
         n->handover.refused = handover_begin(n, &request, n->handover.why);
     }
 }

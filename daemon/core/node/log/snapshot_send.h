@@ -34,7 +34,7 @@ struct node_outgoing { /* the snapshot for one member */
      * answered */
     mono_ms lost_at;
     mono_ms heard;       /* time of the last answer or probe */
-    mono_ms patience_ms; /* without an answer for this time, ask again */
+    mono_ms probe_timeout_ms; /* without an answer for this time, ask again */
     mono_ms again_at;    /* not begun: no attempt before this time */
     uint32_t failures;   /* each one doubles the time until the next attempt */
     /* the receiver's process was sent a snapshot, and has not installed or refused it */

@@ -14,13 +14,13 @@
 #include "base/units.h"
 #include "core/node/internal.h"
 
-/* After PATIENCE_MIN_MS without a link, another address is tried. For the most likely address this
+/* After DIAL_TIMEOUT_MIN_MS without a link, another address is tried. For the most likely address this
  * timeout grows fourfold each time, up to the maximum. It stays short while another member reports
  * an address, because the member may well be there. */
 enum {
-    PATIENCE_MIN_MS = 1000,
-    PATIENCE_TOLD_MS = 4000,
-    PATIENCE_MAX_MS = 30000,
+    DIAL_TIMEOUT_MIN_MS = 1000,
+    DIAL_TIMEOUT_REPORTED_MS = 4000,
+    DIAL_TIMEOUT_MAX_MS = 30000,
 };
 
 static const struct node_address *where_find(const struct node *n, raft_id id)
@@ -49,7 +49,7 @@ static struct node_address *where_get(struct node *n, raft_id id)
     rd_assert(at < NODE_ADDRESSES_MAX);
     n->addresses.count += at == n->addresses.count;
     n->addresses.items[at] =
-        (struct node_address){.id = id, .since = n->now, .patience_ms = PATIENCE_MIN_MS};
+        (struct node_address){.id = id, .since = n->now, .timeout_ms = DIAL_TIMEOUT_MIN_MS};
     return &n->addresses.items[at];
 }
 
@@ -158,10 +158,10 @@ static bool is_likely(const struct node *n, const struct node_address *w)
                : w->place == NODE_PLACE_LISTED;
 }
 
-static uint32_t patience_of(const struct node *n, const struct node_address *w)
+static uint32_t dial_timeout(const struct node *n, const struct node_address *w)
 {
-    return told_address(n, w->id)[0] && w->patience_ms > PATIENCE_TOLD_MS ? PATIENCE_TOLD_MS
-                                                                          : w->patience_ms;
+    return told_address(n, w->id)[0] && w->timeout_ms > DIAL_TIMEOUT_REPORTED_MS ? DIAL_TIMEOUT_REPORTED_MS
+                                                                          : w->timeout_ms;
 }
 
 void address_failed(struct node *n, raft_id id, bool is_unresolved)
@@ -174,14 +174,14 @@ void address_failed(struct node *n, raft_id id, bool is_unresolved)
     struct node_address *w = where_get(n, id);
     bool likely = is_likely(n, w);
     w->is_unresolved = is_unresolved;
-    if (n->now < w->since + (likely ? patience_of(n, w) : PATIENCE_MIN_MS) ||
+    if (n->now < w->since + (likely ? dial_timeout(n, w) : DIAL_TIMEOUT_MIN_MS) ||
         !may_have_moved(n, id)) {
         return;
     }
     enum node_place next = next_place(n, w);
     if (likely && next != w->place) {
-        w->patience_ms =
-            w->patience_ms < PATIENCE_MAX_MS / 4 ? w->patience_ms * 4 : PATIENCE_MAX_MS;
+        w->timeout_ms =
+            w->timeout_ms < DIAL_TIMEOUT_MAX_MS / 4 ? w->timeout_ms * 4 : DIAL_TIMEOUT_MAX_MS;
     }
     if (next != w->place) {
         try_place(n, w, next);
@@ -215,7 +215,7 @@ void address_met(struct node *n, raft_id id)
 {
     if (known_address(n, id)) {
         struct node_address *w = where_get(n, id);
-        w->patience_ms = PATIENCE_MIN_MS;
+        w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
         try_place(n, w, NODE_PLACE_LISTED);
     }
 }
@@ -225,7 +225,7 @@ void address_lost(struct node *n, raft_id id)
     if (known_address(n, id)) {
         struct node_address *w = where_get(n, id);
         w->since = n->now;
-        w->patience_ms = PATIENCE_MIN_MS;
+        w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
     }
 }
 
@@ -336,9 +336,9 @@ static void review(struct node *n)
         uint32_t mark = listed_mark(&m->members[i]);
         if (w->listed && w->listed != mark) {
             try_place(n, w, stays_linked(n, w) ? NODE_PLACE_ANSWERED : NODE_PLACE_LISTED);
-            w->patience_ms = PATIENCE_MIN_MS;
+            w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
             /* if that fails, try another one at once: the old address may still work */
-            w->since -= PATIENCE_MIN_MS;
+            w->since -= DIAL_TIMEOUT_MIN_MS;
         }
         w->listed = mark;
     }

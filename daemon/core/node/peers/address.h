@@ -21,7 +21,7 @@ struct node_address { /* which address is dialed for one member or founder */
     raft_id id;
     enum node_place place; /* the source of the address that is dialed */
     mono_ms since;         /* when dialing there began, or the link was lost */
-    uint32_t patience_ms;  /* without a link for this time, the next address is tried */
+    uint32_t timeout_ms;  /* without a link for this time, the next address is tried */
     uint32_t listed;       /* CRC32C of the address in the membership; 0: not known */
     bool is_unresolved;    /* the last failed dial could not resolve its name */
 };

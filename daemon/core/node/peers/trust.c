@@ -6,7 +6,7 @@
 
 enum { ADRIFT_TIMEOUTS = 4 }; /* longer than an election takes */
 
-static mono_ms patience(const struct node *n)
+static mono_ms leaderless_timeout(const struct node *n)
 {
     return ADRIFT_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
 }
@@ -33,7 +33,7 @@ static bool is_adrift(const struct node *n)
 
     mono_ms last = mono_later(n->started, mono_later(view.leader_contact, n->led_at));
     return view.state != RAFT_LEADER &&
-           (n->now >= last + patience(n) || (!view.leader_contact && is_joining(n)));
+           (n->now >= last + leaderless_timeout(n) || (!view.leader_contact && is_joining(n)));
 }
 
 /* Returns true if a client of this node is adding the node `id`. */
@@ -57,7 +57,7 @@ static bool is_still_at(const struct node *n, const struct raft_member *voter,
         return raft_membership(n->raft)->index == m->index;
     }
     const struct node_peer *peer = known_find(n, voter->id);
-    return peer && peer->heard != 0 && n->now < peer->heard + patience(n) &&
+    return peer && peer->heard != 0 && n->now < peer->heard + leaderless_timeout(n) &&
            uuid_equal(&peer->hello.store, &voter->store) && peer->hello.membership_index != 0 &&
            peer->hello.membership_index <= m->index;
 }

@@ -216,7 +216,7 @@ static void mind_start_time(const struct turn *x)
     while (late->is_started && unit_group_is_named(x->t, late + 1)) {
         late++;
     }
-    if (!a->group.is_open && x->now >= a->began + turn_patience_ms(a)) {
+    if (!a->group.is_open && x->now >= a->began + unit_poll_timeout_ms(a)) {
         (void)FAIL(x, "%s", a->silence[0] ? a->silence : UNIT_WHY_NO_ANSWER);
     } else if (!a->hold.is_up && !a->hold.is_paused && limit_ms && x->now >= a->began + limit_ms) {
         FAIL(x, "%s has not started within %s (see --check-start)", late->unit.id,

@@ -49,5 +49,5 @@ bool installation_forbids(const struct installation *i, mono_ms now, char why[UN
                    i->has_stopped ? ", and a unit has stopped meanwhile" : "");
     }
     const bool may_concern = s->kind == INSTALLATION_UNPACKED || s->kind == INSTALLATION_OF_UNKNOWN;
-    return i->has_stopped || (may_concern && now < i->since + INSTALLATION_PATIENCE_MS);
+    return i->has_stopped || (may_concern && now < i->since + INSTALLATION_TIMEOUT_MS);
 }

@@ -7,7 +7,7 @@
 #include "supervisor/rules/units/life.h"
 
 /* how long to wait for an installation that may not concern the units */
-enum { INSTALLATION_PATIENCE_MS = 30000 };
+enum { INSTALLATION_TIMEOUT_MS = 30000 };
 
 enum installation_kind { /* if several apply, the highest value wins */
                          INSTALLATION_NONE,

@@ -10,7 +10,7 @@
 enum {
     EMPTY_MS = 500,      /* for systemd to notice that an active service has no process */
     LASTS_MS = 5000,     /* after a crash, a run counts as good from this age */
-    PATIENCE_MS = 20000, /* for systemd's restarts to give such a run */
+    TIMEOUT_MS = 20000, /* for systemd's restarts to give such a run */
     CRASHES_MAX = 3,
     FORGIVEN_MS = 60000, /* a run of this length forgives earlier crashes */
 };
@@ -107,10 +107,10 @@ static void judge_down(struct life *l, const struct unit *u, const struct life_r
 static void judge_restarts(const struct life *l, const struct unit *u,
                            const struct life_rules *rules, mono_ms now, struct life_verdict *out)
 {
-    const uint64_t patience_ms = max_u64(PATIENCE_MS, rules->start_ms);
+    const uint64_t timeout_ms = max_u64(TIMEOUT_MS, rules->start_ms);
     const mono_ms since = l->crashes >= CRASHES_MAX ? l->crashed_at : l->ended_at;
 
-    if (now >= since + patience_ms) {
+    if (now >= since + timeout_ms) {
         SAY(out, LIFE_HAS_FAILED, "%s has not stayed up for %s%s: see systemctl status %s", u->id,
             human_duration_text(now - since).text, l->result, shell_operand(u->id).text);
     }
@@ -125,12 +125,12 @@ static void judge_time(const struct life *l, const struct unit *u, const struct 
         SAY(out, LIFE_HAS_FAILED, "%s has not started within %s (see --check-start)", u->id,
             human_duration_text(rules->start_ms).text);
         out->cause = unit_timeout_cause(u, rules->start_ms);
-    } else if (l->state == LIFE_STOPS && age_ms >= max_u64(rules->stop_ms, PATIENCE_MS)) {
+    } else if (l->state == LIFE_STOPS && age_ms >= max_u64(rules->stop_ms, TIMEOUT_MS)) {
         SAY(out, LIFE_HAS_FAILED, "%s has been stopping for %s (see --grace)", u->id,
             human_duration_text(age_ms).text);
     } else if (l->state == LIFE_EMPTY && rules->seen_at >= l->since + EMPTY_MS) {
         SAY(out, LIFE_HAS_FAILED, "%s is active, but has no process that could be killed", u->id);
-    } else if (l->state == LIFE_EMPTY && !rules->is_on_demand && age_ms >= PATIENCE_MS) {
+    } else if (l->state == LIFE_EMPTY && !rules->is_on_demand && age_ms >= TIMEOUT_MS) {
         SAY(out, LIFE_HAS_FAILED, "%s has no process, and systemd does not answer", u->id);
     }
 }

@@ -94,7 +94,7 @@ void standby_work(const struct turn *x)
         a->survey.gated = 0; /* a gate may have been deleted */
         a->needs_verdict = true;
     } else if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] &&
-               (a->last.news != UNIT_REPORT_FIT || x->now >= a->seen_at + turn_patience_ms(a))) {
+               (a->last.news != UNIT_REPORT_FIT || x->now >= a->seen_at + unit_poll_timeout_ms(a))) {
         (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", a->silence);
     }
     if (a->is_fresh && !a->survey.is_foreign && stop_strays(x, true)) {

@@ -39,7 +39,7 @@ void turn_pick(const struct turn *x, const struct slot *only)
     }
 }
 
-uint64_t turn_patience_ms(const struct unit_machine *a)
+uint64_t unit_poll_timeout_ms(const struct unit_machine *a)
 {
     return max_u64(SILENCE_MS, 4 * a->look_ms[0]);
 }
@@ -95,7 +95,7 @@ struct unit_report *turn_report(const struct turn *x, enum unit_report_type news
     va_list args;
 
     *r = (struct unit_report){.news = news,
-                                .until = x->now + turn_pause_ms(x->a) + turn_patience_ms(x->a)};
+                                .until = x->now + turn_pause_ms(x->a) + unit_poll_timeout_ms(x->a)};
     va_start(args, format);
     (void)vsnprintf(r->why, sizeof r->why, format, args);
     va_end(args);

@@ -32,7 +32,7 @@ void turn_enter(const struct turn *x, enum unit_machine_phase phase);
 /* Discards the result of the last poll of systemd, and schedules the next poll for when no action
  * runs. */
 void turn_outdate(const struct turn *x);
-uint64_t turn_patience_ms(const struct unit_machine *a); /* the timeout of one poll */
+uint64_t unit_poll_timeout_ms(const struct unit_machine *a); /* the timeout of one poll */
 uint64_t turn_pause_ms(const struct unit_machine *a);    /* between two polls, if nothing happens */
 void turn_hurry(const struct turn *x);             /* makes the next polls come quickly */
 /* Writes to `why` the reason why `systemctl VERB` has failed, from the output in the current

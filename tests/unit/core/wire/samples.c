@@ -285,7 +285,7 @@ static void sample_change(struct prng *p, struct peer_change *out)
         .no_wait = prng_chance(p, 500000),
         .force = prng_chance(p, 500000),
         .no_pin = prng_chance(p, 500000),
-        .patience_ms = (uint32_t)sample_number(p),
+        .timeout_ms = (uint32_t)sample_number(p),
         .grace_ms = (uint32_t)sample_number(p),
     };
     if (out->kind == PEER_CHANGE_TRANSFER && prng_chance(p, 500000)) {
@@ -557,7 +557,7 @@ static void assert_change_equal(const struct peer_change *a, const struct peer_c
     assert_int_equal(a->learner, b->learner);
     assert_int_equal(a->no_wait, b->no_wait);
     assert_int_equal(a->force, b->force);
-    assert_int_equal(a->patience_ms, b->patience_ms);
+    assert_int_equal(a->timeout_ms, b->timeout_ms);
     assert_int_equal(a->grace_ms, b->grace_ms);
     assert_int_equal(a->no_pin, b->no_pin);
     assert_string_equal(a->address, b->address);
