@@ -63,7 +63,7 @@ static inline host *running_from(host *h)
 }
 #define EACH(h) for (host *h = running_from(w.g.cores + 1); h; h = running_from(h + 1))
 #define LEADS(h) ((h)->raft->state == RAFT_LEADER)
-#define IS_HELD(m) ((m)->motive) /* the core ignores that field */
+#define IS_HELD(m) ((m)->handover_reason) /* the core ignores that field */
 
 /* world.c */
 void world_form(bool is_shown, const char *commands);

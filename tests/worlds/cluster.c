@@ -70,24 +70,24 @@ struct node_peer *known_find(const struct node *n, raft_id id)
     return id == n->config.raft.id ? NULL : &up;
 }
 
-static void hand_over(struct node *n, raft_id to, enum handover_motive motive)
+static void hand_over(struct node *n, raft_id to, enum handover_reason reason)
 {
-    static const char *const motives[MOTIVES] = {[MOTIVE_ABSENT] = "absent",
-                                                 [MOTIVE_STOPPED] = "stopped",
-                                                 [MOTIVE_FAILED] = "failed",
-                                                 [MOTIVE_DRAINED] = "drained",
-                                                 [MOTIVE_PRIORITY] = "priority"};
+    static const char *const motives[HANDOVER_REASONS] = {[HANDOVER_REASON_ABSENT] = "absent",
+                                                 [HANDOVER_REASON_STOPPED] = "stopped",
+                                                 [HANDOVER_REASON_FAILED] = "failed",
+                                                 [HANDOVER_REASON_DRAINED] = "drained",
+                                                 [HANDOVER_REASON_PRIORITY] = "priority"};
     bool stops = false;
 
     n->handover.current =
-        (struct node_handover){.phase = NODE_HANDOVER_UNDER_WAY, .motive = motive};
+        (struct node_handover){.phase = NODE_HANDOVER_UNDER_WAY, .reason = reason};
     n->raft->view.phase = TRANSFER_STOP;
     n->raft->view.ends_programs = c->is_moving = true;
     n->raft->view.transfer = to;
     offer = (struct raft_msg){.from = c->leader + 1,
                               .to = to,
                               .term = n->raft->view.term,
-                              .motive = motive,
+                              .handover_reason = reason,
                               .transfer = true};
     elected_at = c->now + HAND_OVER_MS;
     APP_EACH (a) {
@@ -101,11 +101,11 @@ static void hand_over(struct node *n, raft_id to, enum handover_motive motive)
     }
     c->moves++;
     c->stops += stops;
-    SAY("%u hands over to %u (%s)%s", c->leader + 1, to, motives[motive],
+    SAY("%u hands over to %u (%s)%s", c->leader + 1, to, motives[reason],
         stops ? ", and stops a sound copy" : "");
 }
 
-int handover_try(struct node *n, enum handover_motive motive, const struct raft_transfer *request)
+int handover_try(struct node *n, enum handover_reason reason, const struct raft_transfer *request)
 {
     struct successor voters[HOSTS_MAX];
     uint32_t count = 0;
@@ -113,7 +113,7 @@ int handover_try(struct node *n, enum handover_motive motive, const struct raft_
     for (const raft_id *id = request->among; *id; id++) {
         voters[count++] = (struct successor){.id = *id, .host = n->raft->offers[*id - 1]};
     }
-    hand_over(n, successor_choose(voters, count, n->raft->had_application)->id, motive);
+    hand_over(n, successor_choose(voters, count, n->raft->had_application)->id, reason);
     return 0;
 }
 
@@ -147,7 +147,7 @@ static void lead(void)
 
     applications_turn(n);
     hosts_turn(n);
-    motives_turn(n);
+    auto_handover_turn(n);
 }
 
 /* The winner has the rows of the last report. Then the followers tell theirs one after the other, and
@@ -165,9 +165,9 @@ static void elect(uint32_t leader)
         }
     }
     if (c->is_moving) {
-        motives_note_offer(&nodes[leader], &offer);
+        auto_handover_record_offer(&nodes[leader], &offer);
     }
-    motives_turn(turn_of(leader));
+    auto_handover_turn(turn_of(leader));
     c->is_moving = false;
     c->led_since = event_at = c->now;
     HOST_EACH (h) {
@@ -340,7 +340,7 @@ static void boot(uint32_t h)
     memset(n->hosts.told, 0, sizeof n->hosts.told);
     memset(n->hosts.sources, 0xff, sizeof n->hosts.sources);
     memset(&n->applications, 0, sizeof n->applications);
-    n->motives = (struct motives){.links.look_at = NEVER};
+    n->auto_handover = (struct auto_handover){.links.look_at = NEVER};
     n->handover.current.phase = NODE_HANDOVER_NONE;
     n->raft = &cores[h];
     n->raft->view = (struct raft_view){.state = RAFT_FOLLOWER, .term = 1};

@@ -102,24 +102,24 @@ static inline bool application_is_down(enum application_state state)
 }
 
 /* Why a leader hands over by itself. The numbers are in the peer protocol, and are stored. */
-enum handover_motive {
-    MOTIVE_NONE, /* on request, at shutdown, or not reported */
-    MOTIVE_SPACE,
-    MOTIVE_LINKS,
-    MOTIVE_ABSENT, /* the leader has no application */
-    MOTIVE_STOPPED,
-    MOTIVE_FAILED,
-    MOTIVE_MAJORITY, /* the leader's program has ended, because its claim was not renewed in time */
-    MOTIVE_DRAINED,
-    MOTIVE_PRIORITY,
-    MOTIVE_MAINTAIN, /* a request for the member that is in maintenance */
-    MOTIVE_DAMAGED,  /* the leader's files are damaged */
-    MOTIVES,
+enum handover_reason {
+    HANDOVER_REASON_NONE, /* on request, at shutdown, or not reported */
+    HANDOVER_REASON_SPACE,
+    HANDOVER_REASON_LINKS,
+    HANDOVER_REASON_ABSENT, /* the leader has no application */
+    HANDOVER_REASON_STOPPED,
+    HANDOVER_REASON_FAILED,
+    HANDOVER_REASON_MAJORITY, /* the leader's program has ended, because its claim was not renewed in time */
+    HANDOVER_REASON_DRAINED,
+    HANDOVER_REASON_PRIORITY,
+    HANDOVER_REASON_MAINTAIN, /* a request for the member that is in maintenance */
+    HANDOVER_REASON_DAMAGED,  /* the leader's files are damaged */
+    HANDOVER_REASONS,
 };
 
-static inline bool motive_is_application(uint32_t motive)
+static inline bool handover_reason_is_application(uint32_t reason)
 {
-    return motive >= MOTIVE_ABSENT && motive <= MOTIVE_MAJORITY;
+    return reason >= HANDOVER_REASON_ABSENT && reason <= HANDOVER_REASON_MAJORITY;
 }
 
 /* The leader's verdict on a member: why the leadership moves there, or does not. The numbers are in
@@ -217,7 +217,7 @@ struct application_cell {
     uint32_t crashes;
     /* completed runs of a job in this leadership; on a follower, 1 if its last instance finished */
     uint32_t finishes;
-    enum handover_motive cause; /* why it last ended in this leadership */
+    enum handover_reason cause; /* why it last ended in this leadership */
     bool is_trusted;            /* its last instance belongs to a privileged user */
     bool is_starting;           /* an instance has not passed its check yet */
     bool has_crashed;           /* the last program has ended by itself */

@@ -13,14 +13,14 @@ static bool follows_offer(const struct node *n, const struct raft_msg *m)
 
 /* Adds the reason for a handover to its messages, so that each member learns why the leader
  * changes. */
-static void add_motive(const struct node *n, struct raft_msg *m)
+static void add_handover_reason(const struct node *n, struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_TIMEOUT_NOW) {
-        m->motive = n->handover.current.phase ? n->handover.current.motive : MOTIVE_NONE;
-        m->subject = m->motive ? n->handover.current.subject : 0;
-        m->moves = m->motive ? n->handover.current.moves : 0;
-    } else if (m->term == n->offer.term + 1 && n->offer.motive && follows_offer(n, m)) {
-        m->motive = n->offer.motive;
+        m->handover_reason = n->handover.current.phase ? n->handover.current.reason : HANDOVER_REASON_NONE;
+        m->subject = m->handover_reason ? n->handover.current.subject : 0;
+        m->moves = m->handover_reason ? n->handover.current.moves : 0;
+    } else if (m->term == n->offer.term + 1 && n->offer.reason && follows_offer(n, m)) {
+        m->handover_reason = n->offer.reason;
         m->subject = n->offer.subject;
     }
 }
@@ -31,7 +31,7 @@ void core_step(struct node *n, const struct raft_event *event)
 
     rd_assert(raft_step(n->raft, n->now, event, fx) == 0);
     for (uint32_t i = 0; i < fx->msgs_count; i++) {
-        add_motive(n, &fx->msgs[i].msg);
+        add_handover_reason(n, &fx->msgs[i].msg);
         output_message(n, &fx->msgs[i]);
     }
     fx->msgs_count = 0; /* output_message() has taken them */

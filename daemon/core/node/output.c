@@ -164,7 +164,7 @@ void node_out_clear(struct node *n)
     out->targets_changed = false;
     out->reason[0] = 0;
     out->handover.over = false;
-    out->began.motive = MOTIVE_NONE;
+    out->began.reason = HANDOVER_REASON_NONE;
     out->began.application[0] = '\0';
     out->snapshot.how = 0;
     out->swap.index = 0;

@@ -239,7 +239,7 @@ struct raft_msg {
      * the leader has chosen the receiver, and no request has named it. */
     bool transfer;
     /* reason for the handover that caused a TIMEOUT_NOW or VOTE; the core ignores it */
-    uint32_t motive;
+    uint32_t handover_reason;
     uint32_t subject; /* what that reason refers to: a hash of an application's name, or 0 */
     uint32_t moves;   /* TIMEOUT_NOW: consecutive moves, for the back-off; the core ignores it */
     uint32_t hold_ms; /* earlier claims may be valid for this long on the receiver's clock */

@@ -155,7 +155,7 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     m.type = (Raftd__Peer__RaftType)msg->type;
     m.cluster = field_uuid(&msg->cluster);
     COPY_FIELDS(RAFT_FIELDS, &m, msg);
-    m.motive = msg->motive;
+    m.motive = msg->handover_reason;
     m.subject = msg->subject;
     m.early = true; /* a member of 0.9.0 takes part in an early election only with this flag */
     if (msg->entries_count > 0) {
@@ -206,7 +206,7 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
     out->raft = (struct raft_msg){
         .type = (enum raft_msg_type)m->type,
         .cluster = field_copy_uuid(&m->cluster),
-        .motive = m->motive,
+        .handover_reason = m->motive,
         .subject = m->subject,
         .data = (int)m->type == RAFT_MSG_SNAPSHOT
                     ? field_copy_blob(frame->payload, frame->payload_size)

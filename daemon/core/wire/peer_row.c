@@ -103,7 +103,7 @@ static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
                                             .failures = m->failures,
                                             .crashes = m->crashes,
                                             .finishes = m->finishes,
-                                            .cause = m->cause < MOTIVES ? m->cause : MOTIVE_STOPPED,
+                                            .cause = m->cause < HANDOVER_REASONS ? m->cause : HANDOVER_REASON_STOPPED,
                                             .is_trusted = m->trusted,
                                             .is_starting = m->starting,
                                             .has_crashed = m->crashed,

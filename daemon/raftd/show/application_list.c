@@ -33,7 +33,7 @@ struct application_copy application_copy(const struct report_status *s,
         (cell_is_connected(c) || c->gone_ms < APPLICATION_MEMORY_MS)) {
         copy.loss = LOSS_MAJORITY;
         copy.loss_ms = s->application.starved.age_ms;
-    } else if (c->cause == MOTIVE_MAJORITY && c->gone_ms < APPLICATION_MEMORY_MS) {
+    } else if (c->cause == HANDOVER_REASON_MAJORITY && c->gone_ms < APPLICATION_MEMORY_MS) {
         copy.loss = LOSS_MAJORITY;
         copy.loss_ms = c->gone_ms;
     } else if (failed_ms < (c->suspect_ms ? APPLICATION_LONG_AGO : APPLICATION_MEMORY_MS)) {

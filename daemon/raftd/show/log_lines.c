@@ -105,24 +105,24 @@ static void log_handover(struct server *s, const struct node_out *out)
 
 /* Logs why this leader has started a handover on its own, if it did so in this turn. A handover for
  * low disk space is logged elsewhere. */
-static void log_motive(const struct server *s, const struct node_out *out)
+static void log_handover_reason(const struct server *s, const struct node_out *out)
 {
-    static const char *const texts[MOTIVES] = {
-        [MOTIVE_ABSENT] = "this leader lacks an application: handing over to a voter that has it",
-        [MOTIVE_STOPPED] = "the application was stopped here: handing over to a voter that has it",
-        [MOTIVE_FAILED] = "the application has failed here: handing over to a voter that has it",
-        [MOTIVE_MAJORITY] =
+    static const char *const texts[HANDOVER_REASONS] = {
+        [HANDOVER_REASON_ABSENT] = "this leader lacks an application: handing over to a voter that has it",
+        [HANDOVER_REASON_STOPPED] = "the application was stopped here: handing over to a voter that has it",
+        [HANDOVER_REASON_FAILED] = "the application has failed here: handing over to a voter that has it",
+        [HANDOVER_REASON_MAJORITY] =
             "this leader lost the majority, so its program was stopped: handing over",
-        [MOTIVE_DRAINED] = "this leader is drained: handing over to a voter that is not",
-        [MOTIVE_DAMAGED] = "the files of this leader are damaged: handing over",
-        [MOTIVE_PRIORITY] = "a voter has a higher priority: handing over to it"};
+        [HANDOVER_REASON_DRAINED] = "this leader is drained: handing over to a voter that is not",
+        [HANDOVER_REASON_DAMAGED] = "the files of this leader are damaged: handing over",
+        [HANDOVER_REASON_PRIORITY] = "a voter has a higher priority: handing over to it"};
 
-    if (out->began.motive == MOTIVE_LINKS) {
+    if (out->began.reason == HANDOVER_REASON_LINKS) {
         log_warning("raft", "no link to a member: handing over to a voter that reaches it",
                     LOG_U64("member", out->began.member), name_field(s, "name", out->began.member),
                     LOG_U64("to", out->began.to), name_field(s, "to_name", out->began.to));
-    } else if (texts[out->began.motive]) {
-        log_notice("raft", texts[out->began.motive], LOG_STR("application", out->began.application),
+    } else if (texts[out->began.reason]) {
+        log_notice("raft", texts[out->began.reason], LOG_STR("application", out->began.application),
                    LOG_U64("to", out->began.to), name_field(s, "to_name", out->began.to));
     }
 }
@@ -202,7 +202,7 @@ void show_log_lines_turn(struct server *s, const struct node_out *out)
     remember(s);
     (void)show_is_starting(s); /* notices the end of the start, before any later fault */
     log_membership(s);
-    log_motive(s, out);
+    log_handover_reason(s, out);
     if (out->handover.over) {
         log_handover(s, out);
     }

@@ -53,19 +53,19 @@ int handover_begin(struct node *n, const struct raft_transfer *request, char why
     if (code) {
         names_reason_text(n, &n->fx.refusal, why, PEER_WHY_SIZE);
     } else if (!joins && absent && (absent == n->config.raft.id || absent == request->target)) {
-        n->handover.current.motive = MOTIVE_MAINTAIN;
+        n->handover.current.reason = HANDOVER_REASON_MAINTAIN;
     }
     return code;
 }
 
-int handover_try(struct node *n, enum handover_motive motive, const struct raft_transfer *request)
+int handover_try(struct node *n, enum handover_reason reason, const struct raft_transfer *request)
 {
     const bool joins = n->handover.current.phase == NODE_HANDOVER_UNDER_WAY;
     const int code = begin(n, request);
 
-    rd_assert(motive != MOTIVE_NONE && request->target == 0); /* a reason only limits the choice */
+    rd_assert(reason != HANDOVER_REASON_NONE && request->target == 0); /* a reason only limits the choice */
     if (code == 0 && !joins) {
-        n->handover.current.motive = n->out.began.motive = motive;
+        n->handover.current.reason = n->out.began.reason = reason;
         n->out.began.to = n->handover.current.target;
     }
     return code;
@@ -109,7 +109,7 @@ static void end(struct node *n, int code, raft_id to, raft_term term, const char
         .code = code,
         .to = to,
         .term = term,
-        .motive = h->current.motive,
+        .reason = h->current.reason,
         .gap_ms = h->current.held_since ? (uint32_t)(n->now - h->current.held_since) : 0,
         /* If the successor did not take over, this node stands for election again at once. */
         .leads_still = h->current.phase == NODE_HANDOVER_UNDER_WAY &&

@@ -19,7 +19,7 @@ struct node_handover {
     enum node_handover_phase phase;
     raft_term term; /* the term of the leadership that ends */
     raft_id target;
-    enum handover_motive motive;
+    enum handover_reason reason;
     uint32_t subject;      /* as in struct raft_msg */
     uint32_t moves;        /* as in struct raft_msg */
     struct peer_host host; /* this node's applications when the handover began */
@@ -33,7 +33,7 @@ struct handover_end { /* the result, for the requests that wait for it */
     int code;         /* 0 if `to` leads in `term` */
     raft_id to;
     raft_term term;
-    enum handover_motive motive;
+    enum handover_reason reason;
     uint32_t gap_ms;  /* how long writes waited */
     bool leads_still; /* it failed before leadership was given up */
     char why[PEER_WHY_SIZE];
@@ -57,7 +57,7 @@ struct handover {
 int handover_begin(struct node *n, const struct raft_transfer *request, char why[PEER_WHY_SIZE]);
 /* Like handover_begin(), for a handover that the leader starts by itself. No client is waiting, so
  * a refusal comes without an explanation. */
-int handover_try(struct node *n, enum handover_motive motive, const struct raft_transfer *request);
+int handover_try(struct node *n, enum handover_reason reason, const struct raft_transfer *request);
 /* Returns the milliseconds left until `deadline`, for use as the timeout of a handover. */
 uint32_t handover_time_until(const struct node *n, mono_ms deadline);
 /* Returns true if this node leads, another voter exists, and no handover is under way. */

@@ -50,21 +50,21 @@ const char *leader_history_word(const struct leader_history_change *change)
 static const struct {
     const char *word;
     const char *before, *after; /* text around the application's name */
-} motive_texts[MOTIVES] = {
-    [MOTIVE_LINKS] = {"links", "it lacked a link", NULL},
-    [MOTIVE_ABSENT] = {"absent", "it had no application", ""},
-    [MOTIVE_STOPPED] = {"stopped", "its application", " stopped"},
-    [MOTIVE_FAILED] = {"failed", "its application", " failed"},
-    [MOTIVE_MAJORITY] = {"lost_majority", "it lost the majority", NULL},
-    [MOTIVE_DRAINED] = {"drained", "it was drained", NULL},
-    [MOTIVE_PRIORITY] = {"priority", "its successor has a higher priority", NULL},
-    [MOTIVE_DAMAGED] = {"damaged", "its files were damaged", NULL},
-    [MOTIVE_MAINTAIN] = {"maintain", "raftctl maintain asked for that", NULL},
+} reason_texts[HANDOVER_REASONS] = {
+    [HANDOVER_REASON_LINKS] = {"links", "it lacked a link", NULL},
+    [HANDOVER_REASON_ABSENT] = {"absent", "it had no application", ""},
+    [HANDOVER_REASON_STOPPED] = {"stopped", "its application", " stopped"},
+    [HANDOVER_REASON_FAILED] = {"failed", "its application", " failed"},
+    [HANDOVER_REASON_MAJORITY] = {"lost_majority", "it lost the majority", NULL},
+    [HANDOVER_REASON_DRAINED] = {"drained", "it was drained", NULL},
+    [HANDOVER_REASON_PRIORITY] = {"priority", "its successor has a higher priority", NULL},
+    [HANDOVER_REASON_DAMAGED] = {"damaged", "its files were damaged", NULL},
+    [HANDOVER_REASON_MAINTAIN] = {"maintain", "raftctl maintain asked for that", NULL},
 };
 
-const char *leader_history_motive(const struct leader_history_change *change)
+const char *leader_history_reason_word(const struct leader_history_change *change)
 {
-    return motive_texts[change->motive].word;
+    return reason_texts[change->reason].word;
 }
 
 void leader_history_put_reason(const struct leader_history_change *change, const char *previous,
@@ -77,12 +77,12 @@ void leader_history_put_reason(const struct leader_history_change *change, const
             buf_put_u8(out, (uint8_t)*c);
         }
     }
-    if (motive_texts[change->motive].before) {
-        buf_printf(out, "; %s", motive_texts[change->motive].before);
+    if (reason_texts[change->reason].before) {
+        buf_printf(out, "; %s", reason_texts[change->reason].before);
     }
-    if (motive_texts[change->motive].after) {
+    if (reason_texts[change->reason].after) {
         buf_printf(out, "%s%s%s", change->application[0] ? " " : "", change->application,
-                   motive_texts[change->motive].after);
+                   reason_texts[change->reason].after);
     }
 }
 
@@ -285,7 +285,7 @@ static enum leader_history_cause why_leads(const struct leader_history *c,
  * may then be about to stop. */
 static bool may_leave(const struct leader_history *c, mono_ms now)
 {
-    return newest(c)->cause == LEADER_HISTORY_HANDED && !newest(c)->motive &&
+    return newest(c)->cause == LEADER_HISTORY_HANDED && !newest(c)->reason &&
            now < c->changed_at + LEADER_HISTORY_LEAVE_MS;
 }
 
@@ -308,7 +308,7 @@ static void note_leader(struct leader_history *c, const struct leader_history_fa
                     .previous = c->leader,
                     .cause = cause,
                     .subject = cause == LEADER_HISTORY_HANDED ? f->offer.subject : 0,
-                    .motive = cause == LEADER_HISTORY_HANDED ? f->offer.motive : MOTIVE_NONE});
+                    .reason = cause == LEADER_HISTORY_HANDED ? f->offer.reason : HANDOVER_REASON_NONE});
         c->changed_at = f->now;
     } else if (may_leave(c, f->now) && !f->is_linked) {
         /* No message announces that a leader stops, so the other members infer it from the lost
@@ -416,7 +416,7 @@ void leader_history_encode(const struct leader_history *c, const struct uuid *cl
     }
     buf_put_u32(out, sum(cluster, out->data + start, out->size - start));
     for (uint32_t i = 0; i < c->count; i++) {
-        buf_put_u8(out, (uint8_t)leader_history_get(c, i)->motive);
+        buf_put_u8(out, (uint8_t)leader_history_get(c, i)->reason);
     }
     buf_put_u32(out, (uint32_t)hash64(FORMAT, out->data + start, out->size - start));
     encode_names(c, start, out);
@@ -442,16 +442,16 @@ static void decode_names(struct leader_history *c, struct cursor rest)
 
 /* Decodes the handover reasons at `rest`, and then the names, if the checksum shows that they
  * belong to the changes at `data`. */
-static void decode_motives(struct leader_history *c, const uint8_t *data, struct cursor rest)
+static void decode_reasons(struct leader_history *c, const uint8_t *data, struct cursor rest)
 {
-    const uint8_t *motives = cursor_bytes(&rest, c->count);
+    const uint8_t *reasons = cursor_bytes(&rest, c->count);
     const uint32_t stored = cursor_u32(&rest);
 
-    if (rest.bad || stored != (uint32_t)hash64(FORMAT, data, (size_t)(motives - data) + c->count)) {
+    if (rest.bad || stored != (uint32_t)hash64(FORMAT, data, (size_t)(reasons - data) + c->count)) {
         return;
     }
     for (uint32_t i = 0; i < c->count; i++) {
-        c->ring[place(c, i)].motive = motives[i] < MOTIVES ? motives[i] : MOTIVE_NONE;
+        c->ring[place(c, i)].reason = reasons[i] < HANDOVER_REASONS ? reasons[i] : HANDOVER_REASON_NONE;
     }
     decode_names(c, rest);
 }
@@ -482,6 +482,6 @@ bool leader_history_decode(struct leader_history *c, const struct uuid *cluster,
         }
         push(c, change);
     }
-    decode_motives(c, data, all);
+    decode_reasons(c, data, all);
     return true;
 }

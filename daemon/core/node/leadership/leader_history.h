@@ -53,16 +53,16 @@ struct leader_history_change {
     raft_id leader;   /* the leader from then on; 0 if none is known */
     raft_id previous; /* the last known leader before the change; 0 if none */
     enum leader_history_cause cause;
-    enum handover_motive motive; /* why the leader handed over */
+    enum handover_reason reason; /* why the leader handed over */
     uint32_t subject;            /* hash of the application's name, until the name is found */
-    /* the application that `motive` is about; "" if unknown */
+    /* the application that `reason` is about; "" if unknown */
     char application[APPLICATION_NAME_SIZE];
 };
 
 struct leader_history_offer { /* the leader of `term` has asked for the election of `to` */
     raft_term term;
     raft_id to;
-    enum handover_motive motive;
+    enum handover_reason reason;
     uint32_t subject; /* leader_history_hash() of the application that caused the offer */
 };
 
@@ -121,7 +121,7 @@ const struct leader_history_change *leader_history_get(const struct leader_histo
 /* Returns the machine-readable word for the cause of a change. */
 const char *leader_history_word(const struct leader_history_change *change);
 /* Returns the machine-readable word for the reason of a handover, or NULL if there is none. */
-const char *leader_history_motive(const struct leader_history_change *change);
+const char *leader_history_reason_word(const struct leader_history_change *change);
 /* Appends a sentence that explains a change. `previous` is the name of the previous leader, or ""
  * if it is unknown. */
 void leader_history_put_reason(const struct leader_history_change *change, const char *previous,

@@ -8,14 +8,14 @@
 
 struct node;
 
-struct motive_pause { /* a back-off that doubles while handovers for one reason do not help */
+struct handover_backoff { /* a back-off that doubles while handovers for one reason do not help */
     mono_ms until;
     uint32_t doublings;
 };
 
-struct motives {
+struct auto_handover {
     mono_ms space_retry_at;          /* earliest time of the next handover for disk space */
-    struct motive_pause application; /* back-off after a failed handover */
+    struct handover_backoff application; /* back-off after a failed handover */
     mono_ms moves_until;    /* rate limit: the moves for applications are paid for until then */
     raft_term drawn_in;     /* the term for which the placement chose this node as leader */
     raft_term preferred_in; /* the same term, if it was chosen for its priority */
@@ -32,22 +32,22 @@ struct motives {
     struct {
         raft_id member; /* reached by another voter, but not by this leader; 0 if none */
         mono_ms since, look_at;
-        struct motive_pause pause;
+        struct handover_backoff pause;
     } links;
 };
 
 /* Records why a TimeoutNow message has asked this node to lead. */
-void motives_note_offer(struct node *n, const struct raft_msg *m);
+void auto_handover_record_offer(struct node *n, const struct raft_msg *m);
 /* Handles the end of a handover. After a failure, the next move by the placement rules has to
  * wait. */
-void motives_handed_over(struct node *n, const struct handover_end *end);
+void auto_handover_ended(struct node *n, const struct handover_end *end);
 /* Begins a handover if this leader has a reason for one. */
-void motives_turn(struct node *n);
+void auto_handover_turn(struct node *n);
 /* Adds this leader's verdict on each member to its report, which may be NULL. */
-void motives_add_verdicts(const struct node *n, struct peer_progress *report);
+void auto_handover_add_verdicts(const struct node *n, struct peer_progress *report);
 /* Returns true if a voter with free disk space is likely to lead soon, so that a write that needs
  * space can wait for it. */
-bool motives_find_space(const struct node *n);
-mono_ms motives_deadline(const struct node *n);
+bool auto_handover_expects_space(const struct node *n);
+mono_ms auto_handover_deadline(const struct node *n);
 
 #endif

@@ -32,7 +32,7 @@ struct placement {
     enum voter_verdict verdict;
     const struct table_column *application; /* the subject of the verdict; may be NULL */
     mono_ms wait_ms;                        /* time until the verdict expires; 0 if unknown */
-    enum handover_motive motive;            /* the reason for a move to this voter */
+    enum handover_reason reason;            /* the reason for a move to this voter */
     uint64_t worth;                         /* the voter's score */
 };
 

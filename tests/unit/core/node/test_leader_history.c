@@ -233,7 +233,7 @@ static void test_the_changes_outlast_wrong_motives(void **state)
 
     (void)state;
     begin(1);
-    c.ring[1].motive = MOTIVE_FAILED;
+    c.ring[1].reason = HANDOVER_REASON_FAILED;
     leader_history_encode(&c, &cluster, &bytes);
     const uint32_t count = c.count;
     for (size_t i = bytes.size - count - sizeof(uint32_t); i < bytes.size; i++) {
@@ -243,7 +243,7 @@ static void test_the_changes_outlast_wrong_motives(void **state)
             assert_true(leader_history_decode(&c, &cluster, bytes.data, is_cut ? i : bytes.size));
             bytes.data[i] ^= 1;
             assert_int_equal(c.count, count);
-            assert_int_equal(c.ring[1].motive, MOTIVE_NONE);
+            assert_int_equal(c.ring[1].reason, HANDOVER_REASON_NONE);
         }
     }
     buf_done(&bytes);
@@ -258,7 +258,7 @@ static void test_the_newest_names_are_stored(void **state)
     (void)state;
     begin(1);
     for (raft_term term = 5; term < 300; term++) {
-        f.offer = (struct leader_history_offer){term, 1 + term % 2, MOTIVE_FAILED,
+        f.offer = (struct leader_history_offer){term, 1 + term % 2, HANDOVER_REASON_FAILED,
                                                 leader_history_hash(name)};
         turn(1, f.offer.to, term + 1);
         leader_history_find_names(&c, &table);

@@ -57,7 +57,7 @@ static bool listen(struct rig *rig, raft_id from, raft_id to, const struct peer_
 {
     (void)rig, (void)from, (void)to;
     if (msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_TIMEOUT_NOW) {
-        s.motive = msg->raft.motive;
+        s.motive = msg->raft.handover_reason;
     }
     s.has_voted |= msg->type == PEER_RAFT && msg->raft.type == RAFT_MSG_VOTE_REPLY;
     return false;
@@ -88,7 +88,7 @@ static void act(struct copy *c)
 
 static void note_leader(void)
 {
-    static const char *const motives[MOTIVES] = {"",          "/space",   "/links",
+    static const char *const motives[HANDOVER_REASONS] = {"",          "/space",   "/links",
                                                  "/absent",   "/stopped", "/failed",
                                                  "/majority", "/drained", "/priority"};
 
@@ -100,7 +100,7 @@ static void note_leader(void)
             s.term = rig_view(&g, id).term;
             s.leader = id;
             s.has_voted = false;
-            s.motive = MOTIVE_NONE;
+            s.motive = HANDOVER_REASON_NONE;
         }
     }
 }

@@ -189,9 +189,9 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
     if (type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT ||
         type == RAFT_MSG_VOTE_REPLY) {
         out->hold_ms = (uint32_t)prng_range(p, 0, PEER_HOLD_MS_MAX + 1);
-        out->motive = (uint32_t)sample_number(p);
-        out->subject = out->motive / 2;
-        out->moves = out->motive / 3;
+        out->handover_reason = (uint32_t)sample_number(p);
+        out->subject = out->handover_reason / 2;
+        out->moves = out->handover_reason / 3;
     }
     if (type == RAFT_MSG_SNAPSHOT || type == RAFT_MSG_SNAPSHOT_REPLY) {
         out->offset = sample_number(p);
@@ -491,7 +491,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
     assert_int_equal(a->reject, b->reject);
     assert_int_equal(a->transfer, b->transfer);
     assert_int_equal(a->hold_ms, b->hold_ms);
-    assert_int_equal(a->motive, b->motive);
+    assert_int_equal(a->handover_reason, b->handover_reason);
     assert_int_equal(a->subject, b->subject);
     assert_int_equal(a->moves, b->moves);
     assert_int_equal(a->offset, b->offset);

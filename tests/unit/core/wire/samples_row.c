@@ -49,7 +49,7 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     e->cell.failures = (uint32_t)sample_number(p);
     e->cell.crashes = (uint32_t)sample_number(p);
     e->cell.finishes = (uint32_t)sample_number(p);
-    e->cell.cause = (enum handover_motive)prng_range(p, 0, MOTIVES);
+    e->cell.cause = (enum handover_reason)prng_range(p, 0, HANDOVER_REASONS);
     e->cell.is_trusted = prng_chance(p, 500000);
     e->cell.is_starting = prng_chance(p, 500000);
     e->cell.has_crashed = prng_chance(p, 500000);

@@ -37,14 +37,14 @@ static uint32_t kept(size_t count, uint32_t kind, uint32_t number, char letter, 
     cell.kind = kind;
     cell.number = number;
     cell.name = (ProtobufCBinaryData){name_size, name};
-    cell.cause = MOTIVES;
+    cell.cause = HANDOVER_REASONS;
     for (m.cells = cells; m.n_cells < count; m.n_cells++) {
         cells[m.n_cells] = &cell;
     }
     struct blob *row = peer_row_decode(&m);
     const uint32_t found = application_row_count(row);
     assert_non_null(row);
-    assert_true(!found || application_row_entry(row, 0)->cell.cause == MOTIVE_STOPPED);
+    assert_true(!found || application_row_entry(row, 0)->cell.cause == HANDOVER_REASON_STOPPED);
     blob_unref(row);
     return found;
 }
