@@ -15,7 +15,7 @@
 enum {
     LOOK_MS = 1000,
     UNUSED_MIN = 1 << 20, /* fewer unused bytes are not worth a trim */
-    WASTE_PER_US = 1024,  /* see is_worth_a_trim() */
+    WASTE_PER_US = 1024,  /* see should_trim() */
     MAPS_MAX = 2,         /* of the log and of the state */
 };
 
@@ -98,7 +98,7 @@ void memory_tune(void)
 /* Returns true if enough memory has been unused for long enough to justify a trim. The loop thread
  * may have to wait during a trim, and a heap with many holes makes each trim slow. So after a trim
  * of 10 ms, the next one needs 10 MiB at one poll, or 1 MiB at ten polls. */
-static bool is_worth_a_trim(struct memory *m)
+static bool should_trim(struct memory *m)
 {
     const size_t unused = mem_unused();
 
@@ -160,7 +160,7 @@ static uint32_t look(void *memory, bool *news)
     for (uint32_t i = 0; i < m->maps_count; i++) {
         unmap_pages(&m->maps[i]);
     }
-    if (is_worth_a_trim(m)) {
+    if (should_trim(m)) {
         trim(m);
     }
     return LOOK_MS;

@@ -33,7 +33,7 @@ struct placement {
     const struct table_column *application; /* the subject of the verdict; may be NULL */
     mono_ms wait_ms;                        /* time until the verdict expires; 0 if unknown */
     enum handover_reason reason;            /* the reason for a move to this voter */
-    uint64_t worth;                         /* the voter's score */
+    uint64_t score;                         /* the voter's score */
 };
 
 /* Decides whether the leadership should move to the member at this index of the table, and returns

@@ -142,13 +142,13 @@ static uint64_t highest_void_claim(const struct lock_history *h, uint64_t new_cl
  * Returns false if no log has a lower score and `r` does not qualify for a reserved slot. */
 static bool make_room(struct lock_history *h, const struct lock_record *r, uint64_t now_ms)
 {
-    uint64_t worth = lock_verdict_worth(r, now_ms), claim = lock_verdict_claim(r);
+    uint64_t score = lock_analysis_score(r, now_ms), claim = lock_verdict_claim(r);
     uint32_t lowest = 0;
 
     if (h->count < LOCK_HISTORY_NAMES) {
         return true;
     }
-    if (!claim && now_ms < h->floor_until_ms && worth <= h->floor) {
+    if (!claim && now_ms < h->floor_until_ms && score <= h->floor) {
         return false;
     }
     uint64_t void_claim = highest_void_claim(h, claim);
@@ -157,13 +157,13 @@ static bool make_room(struct lock_history *h, const struct lock_record *r, uint6
     h->floor_until_ms = now_ms + FLOOR_MS;
     for (uint32_t i = 0; i < h->count; i++) {
         bool stays = lock_verdict_claim(h->logged[i]) > void_claim;
-        uint64_t other = stays ? UINT64_MAX : lock_verdict_worth(h->logged[i], now_ms);
+        uint64_t other = stays ? UINT64_MAX : lock_analysis_score(h->logged[i], now_ms);
         bool is_younger = h->logged[i]->log->first_ms > h->logged[lowest]->log->first_ms;
 
         lowest = other < h->floor || (other == h->floor && is_younger) ? i : lowest;
         h->floor = min_u64(other, h->floor);
     }
-    if (worth <= h->floor && claim <= void_claim) {
+    if (score <= h->floor && claim <= void_claim) {
         return false;
     }
     drop_log(h, h->logged[lowest]);
@@ -399,7 +399,7 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
  * unless make_room() finds space for it. */
 static void settle(struct lock_history *h, struct lock_record *r, bool had_log, uint64_t now_ms)
 {
-    uint64_t worth = lock_verdict_worth(r, now_ms);
+    uint64_t score = lock_analysis_score(r, now_ms);
 
     if (!had_log && !make_room(h, r, now_ms)) {
         drop_log(h, r);
@@ -408,7 +408,7 @@ static void settle(struct lock_history *h, struct lock_record *r, bool had_log, 
     if (!had_log) {
         list(h, r);
     }
-    h->floor = min_u64(worth, h->floor);
+    h->floor = min_u64(score, h->floor);
     h->is_dated &= r->log->changes[r->log->count - 1].local_ms != 0;
     h->edits++;
 }

@@ -11,7 +11,7 @@ enum {
     HOUR_MS = 60 * MINUTE_MS,
     DAY_MS = 24 * HOUR_MS,
     WEEK_MS = 7 * DAY_MS,
-    TROUBLE_WORTH = WEEK_MS + DAY_MS, /* above the score of any lock without problems */
+    TROUBLE_SCORE = WEEK_MS + DAY_MS, /* above the score of any lock without problems */
     JOB_RELEASES = 2,
     REPEAT_MS = 3000, /* a release that waited for a leader arrives within this time */
 };
@@ -260,7 +260,7 @@ bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms)
 /* Returns the score of a record's log, which is based on how long the lock's name has been in use.
  * The log of a single holder says little more than its record, so that time then counts only in
  * part. A lock in use scores higher than a short-lived lock that is over. */
-uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
+uint64_t lock_analysis_score(const struct lock_record *r, uint64_t now_ms)
 {
     const struct lock_log *log = r->log;
     bool is_abandoned = lock_verdict_is_abandoned(r, now_ms);
@@ -268,7 +268,7 @@ uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms)
     bool may_flap = log->count >= LOCK_FLAP_FAILURES && since(r->since_ms, now_ms) < LOCK_FLAP_MS;
 
     if (is_abandoned || (may_flap && lock_verdict_flaps(r, now_ms).is_flapping)) {
-        return TROUBLE_WORTH + min_u64(since(log->first_ms, now_ms), WEEK_MS);
+        return TROUBLE_SCORE + min_u64(since(log->first_ms, now_ms), WEEK_MS);
     }
     if (r->fence || may_flap) {
         bool is_wanted = may_flap || r->had_waiter;

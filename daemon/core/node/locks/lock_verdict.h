@@ -30,7 +30,7 @@ bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change
 
 /* Returns the score of a record's log. The log with the lowest score is dropped to make space for a
  * new one. This function and the next four need a record with a log. */
-uint64_t lock_verdict_worth(const struct lock_record *r, uint64_t now_ms);
+uint64_t lock_analysis_score(const struct lock_record *r, uint64_t now_ms);
 /* Returns the record's rank for the LOCK_HISTORY_LATEST reserved logs, which give problems time to
  * show. A higher value wins, and 0 means that the record does not qualify. */
 uint64_t lock_verdict_claim(const struct lock_record *r);
