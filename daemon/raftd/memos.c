@@ -42,7 +42,7 @@ static bool restore_problems(struct server *s, const struct buf *in)
     struct cursor rest = cursor_over(in->data, in->size);
 
     past_problems_decode(&s->past, &rest);
-    survey_resume(&s->problems.survey, &s->past);
+    problem_scan_resume(&s->problems.scan, &s->past);
     orders_merge(&s->orders, &rest, 0, NULL, NULL);
     s->cache_files[CACHE_FILE_PROBLEMS].saved = s->orders.edits; /* merging counts as edits */
     const bool is_intact = !rest.bad;

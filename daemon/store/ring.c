@@ -115,7 +115,7 @@ static struct block block_at(const struct store_ring *ring, uint64_t at)
 
 /* Returns the highest batch number in the journal, and sets `r->is_sound`. A damaged block is no
  * error here, because damage matters only where a batch is expected. */
-static uint64_t survey(const struct store_ring *ring, struct store_replay *r)
+static uint64_t scan_highest_batch(const struct store_ring *ring, struct store_replay *r)
 {
     uint64_t highest = 0;
 
@@ -239,7 +239,7 @@ const char *store_ring_replay(const struct store_ring *ring, struct store_replay
     if (why) {
         return why;
     }
-    uint64_t highest = survey(ring, r);
+    uint64_t highest = scan_highest_batch(ring, r);
     if (highest > r->position.number) {
         return later_batch;
     }
@@ -248,7 +248,7 @@ const char *store_ring_replay(const struct store_ring *ring, struct store_replay
 
 const char *store_ring_check_unneeded(const struct store_ring *ring, struct store_replay *r)
 {
-    uint64_t highest = survey(ring, r);
+    uint64_t highest = scan_highest_batch(ring, r);
 
     return highest > 0 && highest >= r->position.number ? later_batch : NULL;
 }

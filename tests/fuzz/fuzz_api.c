@@ -190,7 +190,7 @@ static void check_txn(const Etcd__TxnRequest *request, const struct user *user, 
 {
     struct buf seen = BUF_INIT, twin = BUF_INIT, bytes = BUF_INIT;
     struct pool pool = {0};
-    struct state_survey survey;
+    struct state_txn_effects survey;
     struct compiled c;
     struct state *empty = state_new();
     enum etcd_failure failure = compile_txn(
@@ -204,7 +204,7 @@ static void check_txn(const Etcd__TxnRequest *request, const struct user *user, 
         rd_assert(etcd_error(failure).why && (user || failure != ETCD_DENIED));
         return;
     }
-    rd_assert(state_txn_survey(txn->data, txn->size, &survey) == 0);
+    rd_assert(state_txn_inspect(txn->data, txn->size, &survey) == 0);
     rd_assert(survey.writes == c.writes && !survey.revokes);
     run("p\0pa\0p\xff\0o\xff\0q\0", txn, c.writes, user, &seen);
     if (user) {

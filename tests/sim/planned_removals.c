@@ -188,7 +188,7 @@ static const struct act {
     [REMOVAL_CATCH_UP] = {"catches up", catch_up},
     [REMOVAL_LIST] = {"lists the locks", list},
     [REMOVAL_ADD] = {"adds the newcomer", add},
-    [REMOVAL_SURVEY] = {"surveys the locks", survey},
+    [REMOVAL_CHECK_LOCKS] = {"surveys the locks", survey},
     [REMOVAL_PROBE] = {"probes", probe},
     [REMOVAL_MOVE] = {"moves the locks", survey},
     [REMOVAL_UNDRAIN] = {"undrains", list},

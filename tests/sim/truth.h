@@ -69,8 +69,8 @@ struct service {
 
 struct witness { /* what one member says */
     uint64_t life;
-    struct survey survey;
-    struct survey_result seen; /* at its last look */
+    struct problem_scan survey;
+    struct scan_result seen; /* at its last look */
     uint64_t traced;           /* a hash of the last list in the trace */
     sim_us started_at, looks_at;
     sim_us unled_at; /* the last moment at which it may have lacked a usable leader */
@@ -81,7 +81,7 @@ struct truth {
     struct service services[TRUTH_SERVICES];
     struct witness witnesses[TRUTH_HOSTS_MAX];
     struct application_list listed_locks; /* [cluster] locks */
-    struct lock_survey locks;             /* only during a look */
+    struct lock_scan locks;             /* only during a look */
     uint32_t faulty;                      /* a bit for each host that is dead or cut off */
     sim_us faulty_at;                     /* the last moment at which a host was faulty */
     raft_term term;                       /* of the last leader */

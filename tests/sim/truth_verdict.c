@@ -11,7 +11,7 @@
 typedef unsigned long long ull;
 
 #define TICK_US (SECONDS(1) / 10)
-#define LOOK_US (1000 * (sim_us)SURVEY_LOOK_MS)
+#define LOOK_US (1000 * (sim_us)SCAN_INTERVAL_MS)
 /* A service without trouble may have such a gap when it moves for the sake of another one. */
 #define MOVE_US SECONDS(5)
 
@@ -190,7 +190,7 @@ static void look(struct truth *t, struct sim_host *h, struct witness *w)
         return;
     }
     w->looks_at = s->now + LOOK_US;
-    const struct survey_input in = {.now = host_clock(s, h),
+    const struct scan_input in = {.now = host_clock(s, h),
                                     .wall_ms = SIM_EPOCH_MS + s->now / 1000,
                                     .listed = &t->listed_locks,
                                     .locks = &t->locks,
@@ -199,8 +199,8 @@ static void look(struct truth *t, struct sim_host *h, struct witness *w)
                                     .reserve_bytes = HEALTH_UNKNOWN};
     struct buf line = BUF_INIT;
 
-    lock_survey_take(h->node, in.now, in.wall_ms, &t->locks);
-    survey_look(&w->survey, h->node, &in, &w->seen, &line);
+    lock_scan_all(h->node, in.now, in.wall_ms, &t->locks);
+    problem_scan_run(&w->survey, h->node, &in, &w->seen, &line);
     buf_done(&line);
     trace_list(s, h, w);
 }

@@ -86,14 +86,14 @@ static bool is_drawn_for_other(const struct call *call, uint64_t lease)
 
 /* ---- The keys of a lease ---- */
 
-struct survey {
+struct lease_key_scan {
     const struct user *user;
     bool has_keys, has_others; /* has_others: some key is outside the user's prefix */
 };
 
-static bool examine(void *survey, const struct state_kv *kv)
+static bool examine(void *scan, const struct state_kv *kv)
 {
-    struct survey *s = survey;
+    struct lease_key_scan *s = scan;
 
     s->has_keys = true;
     s->has_others |=
@@ -103,11 +103,11 @@ static bool examine(void *survey, const struct state_kv *kv)
 
 /* Finds out whether a lease has keys, and whether any is outside the user's prefix. The keys are
  * sorted, so it is enough to examine the first key and the first key after the prefix. */
-static struct survey survey_of(const struct call *call, uint64_t lease)
+static struct lease_key_scan scan_lease_keys(const struct call *call, uint64_t lease)
 {
     uint8_t end[STATE_KEY_MAX];
     const struct span own = keys_of(call->user, end);
-    struct survey s = {.user = call->user};
+    struct lease_key_scan s = {.user = call->user};
 
     state_each_leased(call_state(call), lease, examine, &s);
     if (!span_is_endless(&own)) {
@@ -121,7 +121,7 @@ static bool may_use_lease(const struct call *call, uint64_t lease)
     if (!user_is_confined(call->user) || !state_lease(call_state(call), lease)) {
         return true;
     }
-    const struct survey s = survey_of(call, lease);
+    const struct lease_key_scan s = scan_lease_keys(call, lease);
     return s.has_keys ? !s.has_others : !is_drawn_for_other(call, lease);
 }
 
@@ -130,7 +130,7 @@ bool call_sees_lease(const struct call *call, uint64_t lease)
     if (!user_is_confined(call->user)) {
         return true;
     }
-    const struct survey s = survey_of(call, lease);
+    const struct lease_key_scan s = scan_lease_keys(call, lease);
     return s.has_keys ? !s.has_others : is_drawn_for(call->user, lease);
 }
 

@@ -85,12 +85,12 @@ static int enter(struct run *r, const void *data, size_t size, bool *succeeded)
  * nested, so entering it already validates all of it. */
 static int enter_outermost(struct run *r, const void *txn, size_t size)
 {
-    struct state_survey survey;
+    struct state_txn_effects effects;
 
     if (r->is_entry && state_txn_version(txn, size) == 1) {
         return enter(r, txn, size, &r->result->succeeded);
     }
-    if (walk_survey(&r->walk, txn, size, &survey) || (!r->is_entry && survey.writes)) {
+    if (walk_inspect(&r->walk, txn, size, &effects) || (!r->is_entry && effects.writes)) {
         return -RD_EINVALID;
     }
     return choose(r, walk_again(&r->walk), &r->result->succeeded);

@@ -116,7 +116,7 @@ struct state_txn {
 void state_txn_init(struct state_txn *txn);
 
 /* These two functions encode and decode one level of a transaction, and return 0 or a negative
- * code. They do not check nested transactions; state_txn_survey() (walk.h) does. After an error
+ * code. They do not check nested transactions; state_txn_inspect() (walk.h) does. After an error
  * nothing is appended, and the counts are unchanged. */
 int state_txn_encode(const struct state_txn *txn, struct buf *out);
 int state_txn_decode(const void *data, size_t size, struct state_txn *txn);

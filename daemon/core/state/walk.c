@@ -111,7 +111,7 @@ static enum state_growth growth_by(const struct state_op *op, const struct state
                : STATE_GROWS_BY_KEY;
 }
 
-int walk_survey(struct walk *w, const void *data, size_t size, struct state_survey *out)
+int walk_inspect(struct walk *w, const void *data, size_t size, struct state_txn_effects *out)
 {
     const struct state_op *op;
     uint32_t elements = 0;
@@ -119,7 +119,7 @@ int walk_survey(struct walk *w, const void *data, size_t size, struct state_surv
     w->depth = 0;
     int err = enter_counted(w, data, size, &elements);
 
-    *out = (struct state_survey){0};
+    *out = (struct state_txn_effects){0};
     while (err == 0 && (op = walk_next(w)) != NULL) {
         enum state_growth growth = growth_by(op, w->levels[0].txn, elements == 1);
 
@@ -139,11 +139,11 @@ int walk_survey(struct walk *w, const void *data, size_t size, struct state_surv
     return err;
 }
 
-int state_txn_survey(const void *data, size_t size, struct state_survey *out)
+int state_txn_inspect(const void *data, size_t size, struct state_txn_effects *out)
 {
     struct state_txn outermost; /* most transactions have no other level */
     struct walk w = {.levels[0].txn = &outermost};
-    int err = walk_survey(&w, data, size, out);
+    int err = walk_inspect(&w, data, size, out);
 
     w.levels[0].txn = NULL;
     walk_done(&w);

@@ -37,7 +37,7 @@ enum state_growth {
     STATE_GROWS_BY_KEY,
 };
 
-struct state_survey { /* what a transaction may do, in any branch */
+struct state_txn_effects { /* what a transaction may do, in any branch */
     bool writes;
     bool grows; /* it may make the state larger, by more than the few internal keys of own.h */
     bool revokes;
@@ -46,10 +46,10 @@ struct state_survey { /* what a transaction may do, in any branch */
 
 /* Validates all levels of an encoded transaction, including the limits that they share, and
  * describes in `out` what it may do. Returns 0 or a negative code. */
-int state_txn_survey(const void *data, size_t size, struct state_survey *out);
-/* Validates and describes a transaction like state_txn_survey(), using the memory of `w`. After
+int state_txn_inspect(const void *data, size_t size, struct state_txn_effects *out);
+/* Validates and describes a transaction like state_txn_inspect(), using the memory of `w`. After
  * success, walk_again() enters that transaction without decoding it again. */
-int walk_survey(struct walk *w, const void *data, size_t size, struct state_survey *out);
+int walk_inspect(struct walk *w, const void *data, size_t size, struct state_txn_effects *out);
 const struct state_txn *walk_again(struct walk *w);
 
 #endif

@@ -166,7 +166,7 @@ struct search {
     const struct node *node;
     mono_ms now;
     uint64_t now_ms; /* wall clock */
-    struct lock_survey *survey;
+    struct lock_scan *scan;
     uint32_t notes;
     struct cursor last; /* the name that was added last */
 };
@@ -217,7 +217,7 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
                                .is_blocked = is_blocked};
 }
 
-struct lock_facts lock_survey_one(const struct node *node, mono_ms now, uint64_t now_ms,
+struct lock_facts lock_scan_one(const struct node *node, mono_ms now, uint64_t now_ms,
                                   struct cursor name)
 {
     const struct lock_record *r = lock_history_find(node_lock_history(node), name.data, name.left);
@@ -233,7 +233,7 @@ static int by_name(struct cursor a, struct cursor b)
 
 /* Inserts a lock into the list, which is sorted by name. Most locks arrive in that order, so few
  * entries have to move. */
-static void insert(struct lock_survey *all, const struct lock_facts *f)
+static void insert(struct lock_scan *all, const struct lock_facts *f)
 {
     uint32_t at = all->count++;
 
@@ -245,7 +245,7 @@ static void insert(struct lock_survey *all, const struct lock_facts *f)
 
 static void add_lock(const struct search *s, struct cursor name, const struct lock_record *r)
 {
-    struct lock_survey *all = s->survey;
+    struct lock_scan *all = s->scan;
     const struct lock_facts f = facts_of(s, name, r, &all->steps);
 
     if (f.is_held || f.is_blocked || f.is_paused || (r && lock_verdict_is_visible(r, s->now_ms))) {
@@ -274,7 +274,7 @@ static bool add_paused_lock(void *search, const struct pause *p)
     const struct search *s = search;
 
     add_unless_logged(s, p->name);
-    return s->survey->count < LOCK_SURVEY_MAX - 1; /* the first status record needs a slot */
+    return s->scan->count < LOCK_SCAN_MAX - 1; /* the first status record needs a slot */
 }
 
 static bool add_noted_lock(void *search, const struct note *n)
@@ -288,17 +288,17 @@ static bool add_noted_lock(void *search, const struct note *n)
             add_unless_logged(s, n->name);
         }
     }
-    return ++s->notes < LOCK_SURVEY_NOTES_MAX && s->survey->count < LOCK_SURVEY_MAX;
+    return ++s->notes < LOCK_SCAN_RECORDS_MAX && s->scan->count < LOCK_SCAN_MAX;
 }
 
-void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
-                      struct lock_survey *out)
+void lock_scan_all(const struct node *node, mono_ms now, uint64_t now_ms,
+                      struct lock_scan *out)
 {
     const struct lock_history *h = node_lock_history(node);
     struct search s = {
-        .node = node, .now = now, .now_ms = now_ms, .survey = out, .last = cursor_over("", 0)};
+        .node = node, .now = now, .now_ms = now_ms, .scan = out, .last = cursor_over("", 0)};
 
-    *out = (struct lock_survey){0};
+    *out = (struct lock_scan){0};
     for (uint32_t i = 0; i < h->count; i++) {
         add_lock(&s, cursor_over(h->logged[i]->name, h->logged[i]->name_size), h->logged[i]);
     }
@@ -307,20 +307,20 @@ void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
     out->steps += s.notes;
 }
 
-void lock_survey_add_listed(const struct node *node, mono_ms now, uint64_t now_ms,
-                            const struct application_list *listed, struct lock_survey *survey)
+void lock_scan_add_listed(const struct node *node, mono_ms now, uint64_t now_ms,
+                            const struct application_list *listed, struct lock_scan *scan)
 {
-    for (uint32_t i = 0; i < listed->count && survey->count < LOCK_SURVEY_MAX; i++) {
+    for (uint32_t i = 0; i < listed->count && scan->count < LOCK_SCAN_MAX; i++) {
         const struct cursor name = cursor_over(listed->names[i], strlen(listed->names[i]));
         uint32_t at = 0;
 
-        while (at < survey->count && by_name(survey->locks[at].name, name) != 0) {
+        while (at < scan->count && by_name(scan->locks[at].name, name) != 0) {
             at++;
         }
-        if (at == survey->count) {
-            const struct lock_facts f = lock_survey_one(node, now, now_ms, name);
+        if (at == scan->count) {
+            const struct lock_facts f = lock_scan_one(node, now, now_ms, name);
 
-            insert(survey, &f);
+            insert(scan, &f);
         }
     }
 }

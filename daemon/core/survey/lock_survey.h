@@ -12,8 +12,8 @@
 enum {
     LOCK_HOSTS_MAX = 32,          /* status records and waiting candidates that are read per lock */
     LOCK_UNREADY_MAX = 8,         /* per lock */
-    LOCK_SURVEY_NOTES_MAX = 4000, /* status records searched for locks without a log */
-    LOCK_SURVEY_MAX = 2 * LOCK_HISTORY_NAMES,
+    LOCK_SCAN_RECORDS_MAX = 4000, /* status records searched for locks without a log */
+    LOCK_SCAN_MAX = 2 * LOCK_HISTORY_NAMES,
 };
 
 struct lock_unready {
@@ -65,22 +65,22 @@ struct lock_facts {
 };
 
 /* Locks that are or recently were held, have status records or are paused, sorted by name. */
-struct lock_survey {
+struct lock_scan {
     uint32_t count, steps;
     uint64_t abandoned, flapping, stuck, leftover, paused, no_standby;
-    struct lock_facts locks[LOCK_SURVEY_MAX];
+    struct lock_facts locks[LOCK_SCAN_MAX];
 };
 
 /* Collects the facts of all locks that the views show. `now_ms` is the wall clock. */
-void lock_survey_take(const struct node *node, mono_ms now, uint64_t now_ms,
-                      struct lock_survey *out);
-/* Adds the locks in `listed` that lock_survey_take() has left out. The result borrows their
+void lock_scan_all(const struct node *node, mono_ms now, uint64_t now_ms,
+                      struct lock_scan *out);
+/* Adds the locks in `listed` that lock_scan_all() has left out. The result borrows their
  * names. */
-void lock_survey_add_listed(const struct node *node, mono_ms now, uint64_t now_ms,
-                            const struct application_list *listed, struct lock_survey *survey);
-/* Returns the facts of one lock, even if lock_survey_take() would leave it out. The result borrows
+void lock_scan_add_listed(const struct node *node, mono_ms now, uint64_t now_ms,
+                            const struct application_list *listed, struct lock_scan *scan);
+/* Returns the facts of one lock, even if lock_scan_all() would leave it out. The result borrows
  * `name`. */
-struct lock_facts lock_survey_one(const struct node *node, mono_ms now, uint64_t now_ms,
+struct lock_facts lock_scan_one(const struct node *node, mono_ms now, uint64_t now_ms,
                                   struct cursor name);
 
 #endif

@@ -171,7 +171,7 @@ static void note_ends(const struct look *l, const struct lock *k, bool is_new,
 /* ---- The present ---- */
 
 /* The record on a follower can lack the renewals of this last period. */
-enum { RECORD_LAG_MS = SERVICE_REFRESH_MS + SURVEY_LOOK_MS };
+enum { RECORD_LAG_MS = SERVICE_REFRESH_MS + SCAN_INTERVAL_MS };
 
 /* Records the time of the holder's last renewal, which only the leader knows. A time that no leader
  * has updated for longer than the lease could last is dropped, because a leader of 0.9.0 reports
@@ -210,7 +210,7 @@ static bool has_only_waited(const struct look *l, const struct lock *k,
                             const struct service_status *s)
 {
     return k->renews_often &&
-           service_age_ms(s, SERVICE_HEARD, look_time(l)) > k->held_ms + SURVEY_LOOK_MS;
+           service_age_ms(s, SERVICE_HEARD, look_time(l)) > k->held_ms + SCAN_INTERVAL_MS;
 }
 
 static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing_ms)
@@ -521,7 +521,7 @@ static void find_of_lock(const struct look *l, const struct lock_facts *f)
 void locks_find(const struct look *l)
 {
     for (uint32_t i = 0; l->in->listed && i < l->in->listed->count; i++) {
-        const struct lock_facts listed = lock_survey_one(l->node, l->in->now, l->in->wall_ms,
+        const struct lock_facts listed = lock_scan_one(l->node, l->in->now, l->in->wall_ms,
                                                          problem_subject(l->in->listed->names[i]));
 
         find_of_lock(l, &listed);

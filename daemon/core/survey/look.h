@@ -6,13 +6,13 @@
 #include "core/survey/survey.h"
 
 struct look {
-    struct survey *survey;
+    struct problem_scan *scan;
     const struct node *node;
-    const struct survey_input *in;
+    const struct scan_input *in;
     raft_id self;
     struct node_public public;
     const struct node_health *members;
-    const struct lock_survey *locks;
+    const struct lock_scan *locks;
     uint64_t leader_ms; /* the age of this leadership */
     struct service_table *services;
     /* Since the records were last advanced: */
@@ -21,7 +21,7 @@ struct look {
     bool follows_hand_over; /* a leader has handed over */
     uint64_t unled_ms;      /* there may have been no leader for this long */
     struct problem_list *list;
-    struct survey_result *out;
+    struct scan_result *out;
 };
 
 /* Returns the health of the member with this id, or NULL if there is no such member. */

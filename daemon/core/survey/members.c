@@ -24,7 +24,7 @@ static const char *lag_text(const struct look *l, const struct node_member_healt
         [RAFT_BEHIND] = "is far behind", [RAFT_NEEDS_SNAPSHOT] = "needs a snapshot"};
     const bool is_outdated =
         l->members->by != l->self &&
-        l->members->age_ms >= l->in->now - l->survey->planned.membership_seen_at;
+        l->members->age_ms >= l->in->now - l->scan->planned.membership_seen_at;
 
     return m->role == RAFT_VOTER && !is_outdated ? texts[m->ability] : NULL;
 }
@@ -76,7 +76,7 @@ static bool has_bad_files(const struct node *node, raft_id id, enum peer_disk di
 static bool is_expected(const struct look *l, const struct node_member_health *m)
 {
     return !m->answers && node_expects_member(l->node, m->id, l->members->by != 0,
-                                              l->in->now - l->survey->planned.membership_seen_at);
+                                              l->in->now - l->scan->planned.membership_seen_at);
 }
 
 static struct health_member member_facts(const struct look *l, const struct node_member_health *m,

@@ -24,7 +24,7 @@ static uint64_t key_of(const char *condition, raft_id member)
  * is newer than its end. */
 static raft_id find_maintained(const struct look *l)
 {
-    struct survey_planned *planned = &l->survey->planned;
+    struct scan_planned *planned = &l->scan->planned;
     const raft_id permitted = node_in_maintenance(l->node, &(struct permit){0});
 
     if (permitted) {
@@ -54,7 +54,7 @@ static void note_maintenance(const struct look *l, struct problem_context *out)
  * and members that join or restart learn that from the leader. */
 static bool is_new_cluster(const struct look *l)
 {
-    struct survey_planned *planned = &l->survey->planned;
+    struct scan_planned *planned = &l->scan->planned;
     const uint64_t key = key_of("formation", 0);
     const bool has_just_formed = !planned->has_seen_formation && node_witnessed_formation(l->node);
     uint64_t age_ms;
@@ -69,7 +69,7 @@ static bool is_new_cluster(const struct look *l)
 
 void planned_begin_look(const struct look *l)
 {
-    struct survey_planned *planned = &l->survey->planned;
+    struct scan_planned *planned = &l->scan->planned;
     const raft_index membership = raft_membership(node_raft(l->node))->index;
 
     if (planned->membership != membership) {

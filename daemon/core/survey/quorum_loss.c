@@ -16,14 +16,14 @@ static uint64_t key_of_loss(void)
 
 bool quorum_loss_awaits_election(const struct look *l)
 {
-    const mono_ms missed_at = l->survey->quorum_loss.missed_at;
+    const mono_ms missed_at = l->scan->quorum_loss.missed_at;
 
     return missed_at && l->in->now < missed_at + problem_table[PROBLEM_NO_LEADER].delay_ms;
 }
 
 void quorum_loss_begin_look(const struct look *l)
 {
-    struct survey_quorum_loss *loss = &l->survey->quorum_loss;
+    struct scan_quorum_loss *loss = &l->scan->quorum_loss;
     uint64_t age_ms;
 
     if (l->list->is_partial) {
@@ -50,7 +50,7 @@ static void note_loss(const struct look *l)
     PROBLEM_EACH (p, l->list) {
         if (p->code == PROBLEM_NO_QUORUM && p->has_lasted && is_missing) {
             (void)start_times_record(l->list->start_times, key_of_loss(), p->age_ms, false);
-            l->survey->quorum_loss = (struct survey_quorum_loss){.missed_at = l->in->now};
+            l->scan->quorum_loss = (struct scan_quorum_loss){.missed_at = l->in->now};
         }
     }
 }
@@ -77,7 +77,7 @@ static void find_recovery(const struct look *l)
         .code = PROBLEM_NO_QUORUM,
         .has_own_times = true,
         .lasted_ms = UINT64_MAX,
-        .proving_ms = (uint32_t)(l->in->now - l->survey->quorum_loss.elected_at),
+        .proving_ms = (uint32_t)(l->in->now - l->scan->quorum_loss.elected_at),
         .advice = "The quorum is back. Start each service that its unit does not restart. A lock "
                   "whose holder has stopped moves when its TTL has passed."};
 

@@ -39,18 +39,18 @@ static void find_change(struct look *l)
         return;
     }
     l->is_first = !t->term;
-    l->unled_ms = is_new_term || (leads && l->survey->was_partial) ? gap_ms : 0;
+    l->unled_ms = is_new_term || (leads && l->scan->was_partial) ? gap_ms : 0;
     /* If a poll and a term were missed, an election has preceded the last handover. */
-    const bool has_missed_term = l->public.term > t->term + 1 && l->unled_ms > SURVEY_LOOK_MS;
+    const bool has_missed_term = l->public.term > t->term + 1 && l->unled_ms > SCAN_INTERVAL_MS;
     l->follows_election =
-        t->term && (l->unled_ms > SERVICE_SETTLE_MS + SURVEY_LOOK_MS || has_missed_term ||
+        t->term && (l->unled_ms > SERVICE_SETTLE_MS + SCAN_INTERVAL_MS || has_missed_term ||
                     (is_new_term && !node_was_handed_over(l->node)));
     l->follows_hand_over = t->term && is_new_term && !l->follows_election;
 }
 
 /* ---- Outages from before this process ---- */
 
-void survey_resume(struct survey *survey, const struct past_problems *past)
+void problem_scan_resume(struct problem_scan *scan, const struct past_problems *past)
 {
     uint32_t count = 0;
 
@@ -58,7 +58,7 @@ void survey_resume(struct survey *survey, const struct past_problems *past)
         const struct past_problem *p = &past->items[i];
 
         if (p->was_open && past_problem_rank(p) == PAST_CRITICAL) {
-            survey->resumed[count++] = (struct resumed_outage){
+            scan->resumed[count++] = (struct resumed_outage){
                 problem_key(p->code, problem_subject(p->subject), 0), p->since_ms};
         }
     }
@@ -71,8 +71,8 @@ static void expire_resumed(const struct look *l)
 {
     const bool is_elected = l->members->by == l->self && !node_was_handed_over(l->node);
 
-    if ((!l->survey->has_polled && !is_elected) || l->leader_ms > SERVICE_START_MS) {
-        memset(l->survey->resumed, 0, sizeof l->survey->resumed);
+    if ((!l->scan->has_polled && !is_elected) || l->leader_ms > SERVICE_START_MS) {
+        memset(l->scan->resumed, 0, sizeof l->scan->resumed);
     }
 }
 
@@ -87,7 +87,7 @@ static void resume(const struct look *l, struct service_status *s)
         start_times_find(l->list->start_times, s->key, &age_ms)) {
         service_note_outage(s, age_ms, look_time(l));
     }
-    for (struct resumed_outage *o = l->survey->resumed; o < l->survey->resumed + PROBLEMS_MAX;
+    for (struct resumed_outage *o = l->scan->resumed; o < l->scan->resumed + PROBLEMS_MAX;
          o++) {
         if (o->key == s->key) {
             age_ms = l->in->wall_ms - min_u64(l->in->wall_ms, o->since_ms);
@@ -117,9 +117,9 @@ void services_begin_look(struct look *l)
 
 void services_end_look(const struct look *l)
 {
-    l->survey->was_partial = l->list->is_partial;
+    l->scan->was_partial = l->list->is_partial;
     if (!l->list->is_partial) {
-        l->survey->has_polled = true;
+        l->scan->has_polled = true;
         services_end_poll(l->services, l->public.term, l->members->by == l->self, look_time(l));
     }
 }
@@ -190,7 +190,7 @@ void services_note_failure(const struct look *l, struct service_record *r,
     }
     if (!l->in->failures || !f->cause.code ||
         (!r->status.failures && r->status.state != SERVICE_DOWN) ||
-        f->at + SERVICE_CRITICAL_MS < now || (!is_down && f->at <= r->listed_at + SURVEY_LOOK_MS)) {
+        f->at + SERVICE_CRITICAL_MS < now || (!is_down && f->at <= r->listed_at + SCAN_INTERVAL_MS)) {
         return;
     }
     struct problem failure = {.code = draft->code,

@@ -61,22 +61,22 @@ static void judge(const struct look *l, struct buf *line)
 
 /* Raises the finding no_claim if this leader has had no lease for a while. The followers need that
  * finding, because they hear the leader and would find nothing wrong themselves. */
-static void note_lease(struct survey *survey, struct node *node, const struct look *l)
+static void note_lease(struct problem_scan *scan, struct node *node, const struct look *l)
 {
     enum { NO_LEASE_TIMEOUT_MS = 3000 }; /* a new leader needs a commit first */
     const bool lacks = l->public.state == NODE_LEADER && !l->public.leader;
 
-    if (!lacks || !survey->unleased_since) {
-        survey->unleased_since = lacks ? l->in->now : 0;
+    if (!lacks || !scan->unleased_since) {
+        scan->unleased_since = lacks ? l->in->now : 0;
     }
-    const bool has_lasted = lacks && l->in->now >= survey->unleased_since + NO_LEASE_TIMEOUT_MS;
+    const bool has_lasted = lacks && l->in->now >= scan->unleased_since + NO_LEASE_TIMEOUT_MS;
     node_set_finding(node, PROBLEM_NO_CLAIM, has_lasted ? l->public.reason : NULL);
 }
 
-void survey_look(struct survey *survey, struct node *node, const struct survey_input *in,
-                 struct survey_result *out, struct buf *line)
+void problem_scan_run(struct problem_scan *scan, struct node *node, const struct scan_input *in,
+                 struct scan_result *out, struct buf *line)
 {
-    struct look l = {.survey = survey,
+    struct look l = {.scan = scan,
                      .node = node,
                      .in = in,
                      .self = node_id(node),
@@ -88,9 +88,9 @@ void survey_look(struct survey *survey, struct node *node, const struct survey_i
 
     node_public_get(node, in->now, &l.public);
     node_health_get(node, in->now, &out->members);
-    note_lease(survey, node, &l);
+    note_lease(scan, node, &l);
     out->applications_down = 0;
-    l.list->overflow = &survey->overflow;
+    l.list->overflow = &scan->overflow;
     problem_list_clear(l.list);
     l.list->start_times = node_problem_start_times(node);
     l.list->hides_locks = in->hides_locks;

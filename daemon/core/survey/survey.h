@@ -2,7 +2,7 @@
  * health from what a node knows. The daemon and the simulator run the same code.
  *
  * Pure. Threads: that of the node. Ownership: the input is borrowed for the call. All zeros is a
- * new `struct survey`, which is kept for as long as the node. */
+ * new `struct problem_scan`, which is kept for as long as the node. */
 #ifndef RAFTD_CORE_SURVEY_SURVEY_H
 #define RAFTD_CORE_SURVEY_SURVEY_H
 
@@ -12,9 +12,9 @@
 #include "core/node/node.h"
 #include "core/survey/lock_survey.h"
 
-enum { SURVEY_LOOK_MS = 500 }; /* the caller scans at least this often */
+enum { SCAN_INTERVAL_MS = 500 }; /* the caller scans at least this often */
 
-struct survey_planned {      /* the state of planned.c */
+struct scan_planned {      /* the state of planned.c */
     raft_id maintained;      /* the member in maintenance at the last scan; 0 if none */
     mono_ms permit_ended_at; /* the first scan without a permit; 0 while there is one */
     bool has_seen_formation;
@@ -22,14 +22,14 @@ struct survey_planned {      /* the state of planned.c */
     mono_ms membership_seen_at;
 };
 
-struct survey_quorum_loss { /* the state of quorum_loss.c */
+struct scan_quorum_loss { /* the state of quorum_loss.c */
     mono_ms missed_at;      /* the last scan without a quorum; 0 if there has been a leader since */
     mono_ms elected_at;     /* the first election after the loss; 0 if no loss is remembered */
 };
 
-struct survey {
-    struct survey_planned planned;
-    struct survey_quorum_loss quorum_loss;
+struct problem_scan {
+    struct scan_planned planned;
+    struct scan_quorum_loss quorum_loss;
     struct problem_overflow overflow; /* from the last scan */
     struct resumed_outage {
         uint64_t key;      /* problem_key(); 0 if the slot is free */
@@ -40,12 +40,12 @@ struct survey {
     mono_ms unleased_since; /* since when this node has led without a lease; else 0 */
 };
 
-struct survey_input {
+struct scan_input {
     mono_ms now;
     uint64_t wall_ms;
     bool hides_locks;                      /* as in struct problem_list */
     const struct application_list *listed; /* [cluster] locks; may be NULL */
-    const struct lock_survey *locks;       /* from lock_survey_take() */
+    const struct lock_scan *locks;       /* from lock_scan_all() */
     struct past_problems
         *failures; /* gets each failure of a service that no outage covers; may be NULL */
     enum peer_disk disk;
@@ -58,7 +58,7 @@ struct survey_input {
     const void *arg;
 };
 
-struct survey_result {
+struct scan_result {
     struct problem_list problems;
     struct health verdict;
     struct node_health members;
@@ -71,11 +71,11 @@ struct survey_result {
 /* Takes over the critical outages that still lasted when this node's previous process ended. Call
  * it before the first scan. If all members were down, each outage continues until its service is
  * up. */
-void survey_resume(struct survey *survey, const struct past_problems *past);
+void problem_scan_resume(struct problem_scan *scan, const struct past_problems *past);
 
 /* Scans the node for problems, fills in `out`, and appends the health summary to `line`. The start
  * times of the problems are recorded in the node. */
-void survey_look(struct survey *survey, struct node *node, const struct survey_input *in,
-                 struct survey_result *out, struct buf *line);
+void problem_scan_run(struct problem_scan *scan, struct node *node, const struct scan_input *in,
+                 struct scan_result *out, struct buf *line);
 
 #endif

@@ -33,7 +33,7 @@ void take_out_close(struct take_out *t);
  * began this replacement. Returns 0, or the code of `t->error`. */
 int take_out_identify(struct take_out *t, uint32_t newcomer);
 /* Polls the member's locks and updates the facts. Returns 0, or the code of `t->error`. */
-int take_out_survey(struct take_out *t);
+int take_out_poll_locks(struct take_out *t);
 /* Sets the facts about services that would have nowhere to run, as of the last poll. */
 void take_out_find_outage(struct take_out *t);
 

@@ -125,7 +125,7 @@ static uint32_t obstacle_of_outage(struct take_out *t)
 
 static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
 {
-    if (check_members(t) || (t->machine.step == PLANNED_REMOVE && take_out_survey(t))) {
+    if (check_members(t) || (t->machine.step == PLANNED_REMOVE && take_out_poll_locks(t))) {
         *e = t->error;
         return e->code;
     }

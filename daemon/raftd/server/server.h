@@ -143,7 +143,7 @@ struct server_health {
 };
 
 struct server_problems {
-    struct survey survey;
+    struct problem_scan scan;
     struct problem_list list; /* as of the last scan, with the names of locks */
     mono_ms look_at;          /* when the next scan is due */
     uint32_t steps;           /* the number of steps in the last scan of the locks */

@@ -219,14 +219,14 @@ static enum group group_of(const struct lock_facts *f)
 
 /* Selects up to LOCK_LIST_CHOSEN_MAX locks of the groups from `first` to `last`, ordered by group
  * and then by name. */
-static struct choice choose(const struct lock_survey *survey, enum group first, enum group last)
+static struct choice choose(const struct lock_scan *scan, enum group first, enum group last)
 {
     struct choice c = {0};
 
     for (enum group group = first; group <= last; group++) {
-        for (uint32_t i = 0; i < survey->count; i++) {
-            if (group_of(&survey->locks[i]) == group && c.all++ < LOCK_LIST_CHOSEN_MAX) {
-                c.locks[c.count++] = &survey->locks[i];
+        for (uint32_t i = 0; i < scan->count; i++) {
+            if (group_of(&scan->locks[i]) == group && c.all++ < LOCK_LIST_CHOSEN_MAX) {
+                c.locks[c.count++] = &scan->locks[i];
             }
         }
     }
@@ -310,10 +310,10 @@ void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor f
         jw_bytes(j, "next", l.next.first.key, l.next.name_size);
     }
     if (from.left == 0) {
-        struct lock_survey survey;
+        struct lock_scan scan;
 
-        lock_survey_take(v->node, v->now, v->now_ms, &survey);
-        const struct choice free_locks = choose(&survey, ABANDONED, FREE);
+        lock_scan_all(v->node, v->now, v->now_ms, &scan);
+        const struct choice free_locks = choose(&scan, ABANDONED, FREE);
         put_free_locks(j, v, &free_locks, 0);
     }
     jw_u64(j, "now_ms", v->now_ms);
@@ -322,19 +322,19 @@ void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor f
 
 static uint32_t put_with_changes(struct jw *j, const struct lock_view *v)
 {
-    struct lock_survey survey;
+    struct lock_scan scan;
 
-    lock_survey_take(v->node, v->now, v->now_ms, &survey);
-    const struct choice free_locks = choose(&survey, ABANDONED, FREE);
+    lock_scan_all(v->node, v->now, v->now_ms, &scan);
+    const struct choice free_locks = choose(&scan, ABANDONED, FREE);
     uint64_t held = state_lines(node_state(v->node));
     uint64_t share = LOCK_LIST_CHANGES / (held + free_locks.count + 1);
     struct listing l = {
         .changes = (uint32_t)min_u64(max_u64(share, LOCK_LIST_CHANGES_MIN), LOCK_LIST_CHANGES_MAX)};
 
-    l.troubled = choose(&survey, HELD_IN_TROUBLE, HELD_IN_TROUBLE);
+    l.troubled = choose(&scan, HELD_IN_TROUBLE, HELD_IN_TROUBLE);
     uint32_t steps = put_locks(j, v, &l);
     put_free_locks(j, v, &free_locks, l.changes);
-    return steps + survey.steps;
+    return steps + scan.steps;
 }
 
 /* ---- Leases ---- */

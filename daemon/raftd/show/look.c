@@ -37,6 +37,6 @@ void show_look_turn(struct server *s)
     show_status(s, true, &status);
     note_limits(s, &status);
     s->problems.list = status.problems;
-    s->problems.look_at = s->now + max_u32(SURVEY_LOOK_MS, s->problems.steps / LOOK_STEPS_PER_MS);
+    s->problems.look_at = s->now + max_u32(SCAN_INTERVAL_MS, s->problems.steps / LOOK_STEPS_PER_MS);
     show_past_turn(s);
 }

@@ -21,7 +21,7 @@ struct metrics_view {
     uint64_t watches_cancelled; /* this and the next two are of the admin socket */
     uint32_t watches, holders;
     uint64_t group_leases, group_revocations;
-    struct lock_survey locks; /* empty if the names of locks are hidden */
+    struct lock_scan locks; /* empty if the names of locks are hidden */
     struct run_list jobs;
     uint64_t backup_succeeded_s; /* since 1970; 0: never */
     double started_s, cpu_s;     /* wall clock time of the start; CPU time used */

@@ -13,7 +13,7 @@ enum { LOCK_LIST_AGE_MS = 500 }; /* the status of a lock also changes as time pa
 static struct lock_view view_of(const struct server *s, enum lock_list_access access)
 {
     return (struct lock_view){s->node, access,      mono_wall_ms(),
-                              s->now,  &s->leaders, !s->problems.survey.was_partial};
+                              s->now,  &s->leaders, !s->problems.scan.was_partial};
 }
 
 static const struct buf *lock_list(struct server *s, enum lock_list_access access)

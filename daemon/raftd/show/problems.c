@@ -22,10 +22,10 @@ static void note_start(struct server *s, struct report_health *h, struct buf *li
     }
 }
 
-void show_problems(struct server *s, const struct lock_survey *locks, bool shows_locks,
+void show_problems(struct server *s, const struct lock_scan *locks, bool shows_locks,
                    struct report_status *out)
 {
-    const struct survey_input in = {.now = s->now,
+    const struct scan_input in = {.now = s->now,
                                     .wall_ms = mono_wall_ms(),
                                     .hides_locks = !shows_locks,
                                     .listed = &s->config->locks,
@@ -38,11 +38,11 @@ void show_problems(struct server *s, const struct lock_survey *locks, bool shows
                                     .proving_ms = out->application.proving_ms,
                                     .arg = out};
     struct report_health *h = &out->health;
-    struct survey_result result;
+    struct scan_result result;
     struct buf line = BUF_INIT;
 
     out->application.view = (struct service_view){.node = s->node, .now = (service_time)s->now};
-    survey_look(&s->problems.survey, s->node, &in, &result, &line);
+    problem_scan_run(&s->problems.scan, s->node, &in, &result, &line);
     s->problems.steps = locks->steps;
     out->problems = result.problems;
     out->now_ms = in.wall_ms;

@@ -40,7 +40,7 @@ void show_certs(const struct server *s, struct report_tls *out);
 
 /* Scans for problems, and adds them and the cluster's health to the otherwise complete status
  * `out`. */
-void show_problems(struct server *s, const struct lock_survey *locks, bool shows_locks,
+void show_problems(struct server *s, const struct lock_scan *locks, bool shows_locks,
                    struct report_status *out);
 
 /* Refreshes s->problems.list, at most twice a second. Call it after each turn of the loop. */

@@ -286,7 +286,7 @@ static void view_quota(const struct server *s, struct node_public *p)
     buf_done(&reason);
 }
 
-static void view_data(const struct server *s, const struct lock_survey *survey,
+static void view_data(const struct server *s, const struct lock_scan *scan,
                       struct report_status *out)
 {
     const struct state *state = node_state(s->node);
@@ -308,12 +308,12 @@ static void view_data(const struct server *s, const struct lock_survey *survey,
     out->history = state_history(state);
     out->history_max_bytes = s->config->history_bytes;
     out->locks = state_lines(state);
-    out->abandoned_locks = survey->abandoned;
-    out->flapping_locks = survey->flapping;
-    out->stuck_locks = survey->stuck;
-    out->leftover_locks = survey->leftover;
-    out->no_standby_locks = survey->no_standby;
-    out->paused_locks = survey->paused;
+    out->abandoned_locks = scan->abandoned;
+    out->flapping_locks = scan->flapping;
+    out->stuck_locks = scan->stuck;
+    out->leftover_locks = scan->leftover;
+    out->no_standby_locks = scan->no_standby;
+    out->paused_locks = scan->paused;
 }
 
 /* Fills out->maintenance if a member is in maintenance. out->members must be filled first. */
@@ -382,9 +382,9 @@ static void view_limits(const struct server *s, struct report_status *out)
 
 void show_status(struct server *s, bool shows_locks, struct report_status *out)
 {
-    struct lock_survey locks;
+    struct lock_scan locks;
 
-    lock_survey_take(s->node, s->now, mono_wall_ms(), &locks);
+    lock_scan_all(s->node, s->now, mono_wall_ms(), &locks);
     *out = (struct report_status){.cluster_name = s->config->cluster_name,
                                   .id = s->config->node_id,
                                   .name = s->config->node_name,

@@ -240,8 +240,8 @@ void show_metrics(void *server, bool with_names, struct buf *out)
     run_list_fill(&view.jobs);
     show_status(s, shows_locks, &view.status);
     if (shows_locks) { /* after show_status(), which updates the service records */
-        lock_survey_take(s->node, s->now, mono_wall_ms(), &view.locks);
-        lock_survey_add_listed(s->node, s->now, mono_wall_ms(), &s->config->locks, &view.locks);
+        lock_scan_all(s->node, s->now, mono_wall_ms(), &view.locks);
+        lock_scan_add_listed(s->node, s->now, mono_wall_ms(), &s->config->locks, &view.locks);
     }
     view.status.application.rows_count *= with_names;
     show_record_claim(s, &view.status.public);

@@ -113,9 +113,9 @@ static void tell_neighbours(struct address *a, uint64_t by)
  * listed, the address counts as the first. */
 static int settle_in(struct address *a)
 {
-    struct survey s = {0};
+    struct address_scan s = {0};
     bool has_company =
-        netlink_survey(&a->cidr, a->link.index, &s) == 0 && s.subnet_prefix == a->cidr.prefix;
+        netlink_scan_addresses(&a->cidr, a->link.index, &s) == 0 && s.subnet_prefix == a->cidr.prefix;
     bool is_first = !has_company && !cidr_is_single(&a->source.form);
 
     a->needs_route = is_first && a->cidr.family == AF_INET6;
@@ -190,12 +190,12 @@ static void renew(struct resource *r, struct resource_context *c)
 
 static int put_first(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
-    struct survey s = {0};
+    struct address_scan s = {0};
 
     if (why_down(a)) {
         return ctl_fail(e, -RD_EINVALID, "the lock is given up: %s", a->why_down);
     }
-    const int code = netlink_survey(&a->cidr, a->link.index, &s);
+    const int code = netlink_scan_addresses(&a->cidr, a->link.index, &s);
     if (code) {
         return ctl_fail(e, -RD_EINVALID, "cannot list the addresses of this host: %s",
                         err_text(code));

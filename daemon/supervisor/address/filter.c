@@ -213,10 +213,10 @@ static int attach(const struct filter *f, const struct sender *to, enum directio
  * its subnet. There, even an ARP request of this host would mislead the clients. */
 static bool needs_egress(const struct filter *f, const struct sender *to, uint32_t own)
 {
-    struct survey s = {0};
+    struct address_scan s = {0};
 
     return to->index == own ||
-           (to->is_up && (netlink_survey(&f->address, to->index, &s) || s.subnet_on));
+           (to->is_up && (netlink_scan_addresses(&f->address, to->index, &s) || s.subnet_on));
 }
 
 /* Returns true if the interface needs the filter. For a link-local address only its own interface

@@ -55,7 +55,7 @@ static int refuse_socket(int code, struct ctl_error *e)
 }
 
 static int find_link(const struct cidr *c, const char *interface, struct link *link,
-                     struct survey *s, struct ctl_error *e)
+                     struct address_scan *s, struct ctl_error *e)
 {
     int code = interface ? netlink_link(0, interface, link) : 0;
 
@@ -64,7 +64,7 @@ static int find_link(const struct cidr *c, const char *interface, struct link *l
                         "this host has no interface '%s' for %s. ip link lists the interfaces",
                         interface, cidr_text(c).text);
     }
-    code = code ? code : netlink_survey(c, interface ? link->index : 0, s);
+    code = code ? code : netlink_scan_addresses(c, interface ? link->index : 0, s);
     if (code || interface) {
         return code ? refuse_socket(code, e) : 0;
     }
@@ -89,7 +89,7 @@ static int refuse_address(const struct cidr *c, struct ctl_error *e)
 
 int host_find(const char *interface, struct cidr *c, struct link *link, struct ctl_error *e)
 {
-    struct survey s = {0};
+    struct address_scan s = {0};
     struct link other = {0};
     const struct cidr given = c->prefix ? *c : cidr_alone(c);
 
@@ -125,7 +125,7 @@ int host_find(const char *interface, struct cidr *c, struct link *link, struct c
 bool host_has_borrowed(const char *interface, const struct cidr *c, struct link *link)
 {
     static struct ctl_error ignored; /* too large for the stack */
-    struct survey s = {0};
+    struct address_scan s = {0};
     struct cidr copy = *c;
 
     return find_link(&copy, interface, link, &s, &ignored) == 0 &&

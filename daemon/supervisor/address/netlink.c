@@ -273,10 +273,10 @@ void netlink_remove_filter(struct filter_place at)
 struct search {
     const struct cidr *wanted;
     uint32_t index;
-    struct survey *out;
+    struct address_scan *out;
 };
 
-static void note_subnet(struct survey *s, uint32_t index, uint8_t prefix)
+static void note_subnet(struct address_scan *s, uint32_t index, uint8_t prefix)
 {
     if (prefix > s->subnet_prefix) {
         s->subnet_on = index;
@@ -330,7 +330,7 @@ static int take_address(const struct nlmsghdr *m, void *arg)
     return MNL_CB_OK;
 }
 
-int netlink_survey(const struct cidr *c, uint32_t index, struct survey *out)
+int netlink_scan_addresses(const struct cidr *c, uint32_t index, struct address_scan *out)
 {
     struct search search = {c, index, out};
     struct request r = {.take = take_address, .arg = &search};
@@ -339,7 +339,7 @@ int netlink_survey(const struct cidr *c, uint32_t index, struct survey *out)
 
     info->ifa_family = c->family;
     for (int i = 0; i < LIST_ATTEMPTS && code == -EINTR; i++) {
-        *out = (struct survey){0};
+        *out = (struct address_scan){0};
         code = ask(&r);
     }
     return code;

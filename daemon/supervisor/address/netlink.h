@@ -59,7 +59,7 @@ int netlink_put_filter(struct filter_place at, int program, bool replaces);
 int netlink_may_put_filter(struct filter_place at);
 void netlink_remove_filter(struct filter_place at);
 
-struct survey {         /* how this host's addresses relate to one address and one interface */
+struct address_scan {         /* how this host's addresses relate to one address and one interface */
     uint32_t found_on;  /* an interface that has the address; or 0 */
     uint32_t found_s;   /* the address's remaining lifetime; UINT32_MAX if it is permanent */
     uint32_t subnet_on; /* the interface with the smallest subnet that contains the address; or 0 */
@@ -74,7 +74,7 @@ struct survey {         /* how this host's addresses relate to one address and o
 /* Scans this host's addresses for `c` and for the subnets that contain it. Only subnets of the
  * interface `index` count, unless that is 0, and virtual IPs define no subnet. A link-local address
  * is also found only on that interface. */
-int netlink_survey(const struct cidr *c, uint32_t index, struct survey *out);
+int netlink_scan_addresses(const struct cidr *c, uint32_t index, struct address_scan *out);
 
 int netlink_may_change(void); /* only tests; -EPERM if CAP_NET_ADMIN is missing */
 /* Adds the address to the interface with a lifetime of `seconds`, or restarts its lifetime. Returns

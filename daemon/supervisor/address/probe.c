@@ -246,13 +246,13 @@ static void send_to(int fd, const struct frame *f, const struct link *link, cons
 void probe_send(int fd, const struct cidr *c, const struct link *link, const struct hearing *h)
 {
     struct frame f = probe_of(c, link);
-    struct survey s = {0};
+    struct address_scan s = {0};
 
     send_to(fd, &f, link, f.all.bytes);
     for (int i = 0; h->asks_one && i <= HEARING_DECOYS; i++) {
         send_to(fd, &f, link, i ? link->mac : h->asked.bytes);
     }
-    if (h->pings && netlink_survey(c, link->index, &s) == 0 && s.own.family) {
+    if (h->pings && netlink_scan_addresses(c, link->index, &s) == 0 && s.own.family) {
         f = ping_of(c, &s.own);
         send_to(fd, &f, link, f.all.bytes);
         if (h->asks_one) {

@@ -7,10 +7,10 @@
  * addresses cannot be listed, the previous choice stays. */
 const struct cidr *source_choose(struct source *s, const struct cidr *c, uint32_t index)
 {
-    struct survey found = {0};
+    struct address_scan found = {0};
 
     s->is_missing = true;
-    if (c->family == AF_INET && netlink_survey(c, index, &found) == 0) {
+    if (c->family == AF_INET && netlink_scan_addresses(c, index, &found) == 0) {
         s->has_company = cidr_contains(&found.own, c) || cidr_contains(c, &found.own);
         s->own = s->has_company ? found.own : s->own;
         s->is_primary = found.is_primary;

@@ -12,9 +12,9 @@ enum {
 
 static enum state_growth growth_of(const void *txn, size_t size)
 {
-    struct state_survey survey;
+    struct state_txn_effects summary;
 
-    return state_txn_survey(txn, size, &survey) ? STATE_GROWS_BY_KEY : survey.growth;
+    return state_txn_inspect(txn, size, &summary) ? STATE_GROWS_BY_KEY : summary.growth;
 }
 
 /* Returns the size limit for a write of this kind. The less surely a write belongs to a failover,

@@ -18,7 +18,7 @@ enum removal_phase {
     REMOVAL_WELCOMING,  /* the newcomer's candidates enter their queues */
     REMOVAL_PROTECTING, /* the applications of a leader need another voter */
     REMOVAL_CHECKING,   /* checks that no maintenance is in the way */
-    REMOVAL_SURVEYING,  /* inspects the locks of the member */
+    REMOVAL_CHECKING_LOCKS,  /* inspects the locks of the member */
     REMOVAL_TRYING,     /* tests whether the other voters can write, before a lock moves */
     REMOVAL_MOVING,     /* moves the locks */
     REMOVAL_STAYING,    /* the locks cannot be moved */
@@ -34,7 +34,7 @@ enum removal_act {
     REMOVAL_CATCH_UP,    /* a linearizable read, and then a poll */
     REMOVAL_LIST,        /* list the locks */
     REMOVAL_ADD,         /* add the newcomer, and wait until it has the role of the member */
-    REMOVAL_SURVEY,      /* check whether each lock could move */
+    REMOVAL_CHECK_LOCKS,      /* check whether each lock could move */
     REMOVAL_PROBE,       /* write the lease or the flag of the drain, and poll */
     REMOVAL_MOVE,        /* poll, drain the member, and ask its holders to step down */
     REMOVAL_UNDRAIN,     /* remove the drain's lease */

@@ -8,7 +8,7 @@
 #include "supervisor/rules/units/turn.h"
 
 enum {
-    SURVEY_MS = 30000,
+    DISCOVERY_MS = 30000,
 
     TICK_MS = 250, /* how often a holder checks its time limits */
 };
@@ -44,7 +44,7 @@ static void on_order(const struct turn *x)
     } else {
         turn_do(x, UNIT_ACTION_SEAL);
         turn_do(x, UNIT_ACTION_FORGET_CGROUPS);
-        x->a->survey.listed = 0;
+        x->a->discovery.listed = 0;
         (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
         turn_enter(x, UNIT_PHASE_STANDBY);
     }
@@ -87,7 +87,7 @@ static void on_acted(const struct turn *x)
         return;
     }
     if (action <= UNIT_ACTION_RELOAD) {
-        survey_take(x, action);
+        discovery_handle_result(x, action);
     } else if (x->a->phase == UNIT_PHASE_HOLDING) {
         hold_take(x, action);
     } else {
@@ -97,7 +97,7 @@ static void on_acted(const struct turn *x)
 
 static void on_reloaded(const struct turn *x)
 {
-    survey_renew(x, true);
+    discovery_restart(x, true);
 }
 
 /* Reports a failure and stops the units, after the gates were closed without a command. raftctl may
@@ -112,9 +112,9 @@ static void on_sealed(const struct turn *x)
 
 static void on_timer(const struct turn *x)
 {
-    if (x->now >= x->a->survey.at + SURVEY_MS && x->a->phase != UNIT_PHASE_STOPPING &&
+    if (x->now >= x->a->discovery.at + DISCOVERY_MS && x->a->phase != UNIT_PHASE_STOPPING &&
         !x->a->is_looking) {
-        survey_renew(x, false);
+        discovery_restart(x, false);
     }
 }
 

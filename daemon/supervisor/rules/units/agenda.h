@@ -139,7 +139,7 @@ struct unit_machine { /* read-only outside this directory */
         mono_ms at;
         bool has_begun, needs_reload, is_foreign;
         char trouble[UNIT_WHY_SIZE]; /* why the gates could not be written */
-    } survey;
+    } discovery;
 
     struct unit_hold_state {
         bool has_reset, is_up, has_failed, is_paused;
@@ -192,7 +192,7 @@ static inline bool unit_machine_needs_package_state(const struct unit_machine *a
 
 static inline bool unit_machine_knows_group(const struct unit_machine *a)
 {
-    return a->survey.sought == 1 + a->group.version;
+    return a->discovery.sought == 1 + a->group.version;
 }
 
 /* How raftctl derives a standby's fitness from the unit manager's last report. */

@@ -38,7 +38,7 @@ void hold_pause(const struct turn *x)
         s->is_started &= unit_is_job(&s->unit);
         s->has_run = s->is_start_pending = false;
     }
-    survey_renew(x, false);
+    discovery_restart(x, false);
     turn_outdate(x);
 }
 
@@ -170,7 +170,7 @@ static bool start_next(const struct turn *x)
 {
     struct unit_machine *a = x->a;
 
-    survey_list_groups(x);
+    discovery_list_cgroups(x);
     if (a->action ||
         (!a->is_fresh && (!a->group.is_open || !a->hold.has_reset || a->hold.attempts))) {
         return false;
@@ -382,6 +382,6 @@ void hold_work(const struct turn *x)
         report(x, &verdict, is_started);
     }
     if (a->hold.is_up && !a->hold.has_failed) {
-        (void)survey_tend(x);
+        (void)discovery_update_gates(x);
     }
 }

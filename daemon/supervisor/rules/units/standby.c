@@ -61,8 +61,8 @@ static void judge(const struct turn *x)
 {
     char why[UNIT_WHY_SIZE];
 
-    if (x->a->survey.trouble[0]) {
-        (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", x->a->survey.trouble);
+    if (x->a->discovery.trouble[0]) {
+        (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", x->a->discovery.trouble);
         return;
     }
     if (installation_forbids(&x->a->installation, x->now, why)) {
@@ -91,16 +91,16 @@ void standby_work(const struct turn *x)
     if (a->has_news) { /* the last result stands until the discovery has ended */
         (void)turn_report(x, a->last.news == UNIT_REPORT_FIT ? UNIT_REPORT_FIT : UNIT_REPORT_UNFIT, "%s",
                           a->last.why);
-        a->survey.gated = 0; /* a gate may have been deleted */
+        a->discovery.gated = 0; /* a gate may have been deleted */
         a->needs_verdict = true;
     } else if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] &&
                (a->last.news != UNIT_REPORT_FIT || x->now >= a->seen_at + unit_poll_timeout_ms(a))) {
         (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", a->silence);
     }
-    if (a->is_fresh && !a->survey.is_foreign && stop_strays(x, true)) {
+    if (a->is_fresh && !a->discovery.is_foreign && stop_strays(x, true)) {
         return;
     }
-    if (survey_tend(x) && (a->survey.is_foreign || !stop_strays(x, false)) && a->needs_verdict) {
+    if (discovery_update_gates(x) && (a->discovery.is_foreign || !stop_strays(x, false)) && a->needs_verdict) {
         a->needs_verdict = false;
         judge(x);
     }

@@ -228,7 +228,7 @@ static void prove(const struct turn *x)
         (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
     }
     a->group.is_open = false;
-    a->survey.listed = 0;
+    a->discovery.listed = 0;
     turn_enter(x, UNIT_PHASE_STANDBY);
 }
 
@@ -284,7 +284,7 @@ void stop_work(const struct turn *x)
     struct unit_machine *a = x->a;
     struct unit_stop_state *p = &a->stop;
 
-    survey_list_groups(x);
+    discovery_list_cgroups(x);
     if (x->now >= mono_later(p->kill_at, p->sweep_at)) {
         p->sweep_at = x->now + SWEEP_MS;
         turn_do(x, UNIT_ACTION_KILL);
@@ -301,7 +301,7 @@ void stop_work(const struct turn *x)
         }
     }
     if (!p->is_judged && !a->action && !awaits_set_up(x) && !awaits_leftovers(x) && !stop_next(x) &&
-        survey_seek(x)) {
+        discovery_find_companions(x)) {
         judge(x);
     }
 }

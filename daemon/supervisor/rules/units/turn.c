@@ -27,7 +27,7 @@ void turn_act(const struct turn *x, enum unit_action type)
     const bool starts = type == UNIT_ACTION_OPEN_GATES || type == UNIT_ACTION_START || type == UNIT_ACTION_LAUNCH;
 
     rd_assert(x->a->action == UNIT_ACTION_NONE);
-    rd_assert(!starts || (x->a->phase == UNIT_PHASE_HOLDING && x->a->survey.listed)); /* U3, U5 */
+    rd_assert(!starts || (x->a->phase == UNIT_PHASE_HOLDING && x->a->discovery.listed)); /* U3, U5 */
     x->a->action = type;
     turn_do(x, type);
 }

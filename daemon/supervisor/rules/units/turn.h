@@ -49,12 +49,12 @@ bool turn_has(const struct turn *x, enum unit_action type);
 /* ---- survey.c. The first two return true if nothing is left to do, and may begin an action
  * ---- */
 
-bool survey_seek(const struct turn *x); /* finds all companions */
+bool discovery_find_companions(const struct turn *x); /* finds all companions */
 
-bool survey_tend(const struct turn *x); /* also writes their gates */
-void survey_list_groups(const struct turn *x);
-void survey_take(const struct turn *x, enum unit_action action);
-void survey_renew(const struct turn *x, bool has_reloaded);
+bool discovery_update_gates(const struct turn *x); /* also writes their gates */
+void discovery_list_cgroups(const struct turn *x);
+void discovery_handle_result(const struct turn *x, enum unit_action action);
+void discovery_restart(const struct turn *x, bool has_reloaded);
 
 /* ---- The phases. Each handles the results of its actions, and does its work after each event
  * ---- */

@@ -18,7 +18,7 @@ static struct compiled check_as(const struct user *user, const char *text,
                                 enum etcd_failure expected)
 {
     struct buf why = BUF_INIT, txn = BUF_INIT;
-    struct state_survey survey;
+    struct state_txn_effects survey;
     struct messages in;
     struct compiled out;
 
@@ -32,7 +32,7 @@ static struct compiled check_as(const struct user *user, const char *text,
         fail_msg("%d instead of %d for %.200s", (int)failure, (int)expected, text);
     }
     if (!failure) {
-        assert_int_equal(state_txn_survey(txn.data, txn.size, &survey), 0);
+        assert_int_equal(state_txn_inspect(txn.data, txn.size, &survey), 0);
         assert_int_equal(survey.writes, out.writes);
     }
     buf_done(&txn);

@@ -8,13 +8,13 @@
 /* Returns the subjects of that code at this member, or else their advice. */
 static const char *listed(struct rig *g, raft_id at, enum problem_code code, bool wants_advice)
 {
-    static const struct lock_survey no_locks;
-    static struct survey_result result;
+    static const struct lock_scan no_locks;
+    static struct scan_result result;
     static char text[1024];
     struct buf line = BUF_INIT;
 
-    survey_look(&(struct survey){0}, g->nodes[at],
-                &(struct survey_input){.now = g->now, .locks = &no_locks}, &result, &line);
+    problem_scan_run(&(struct problem_scan){0}, g->nodes[at],
+                &(struct scan_input){.now = g->now, .locks = &no_locks}, &result, &line);
     line.size = 0;
     for (uint32_t i = 0; i < result.problems.count; i++) {
         const struct problem *p = &result.problems.items[i];

@@ -112,11 +112,11 @@ static struct state_result read_with(struct state_op op)
 static int check(struct state_op op)
 {
     struct buf bytes = BUF_INIT;
-    struct state_survey survey;
+    struct state_txn_effects survey;
 
     txn_then(request, op);
     int err = state_txn_encode(request, &bytes);
-    err = err ? err : state_txn_survey(bytes.data, bytes.size, &survey);
+    err = err ? err : state_txn_inspect(bytes.data, bytes.size, &survey);
     request->ops_count--;
     buf_done(&bytes);
     return err;

@@ -8,15 +8,15 @@ enum { NODES = 3, MINUTE_MS = 60000 };
 
 static struct {
     struct rig *rig;
-    struct survey surveys[NODES + 1];
-    struct survey_result seen[NODES + 1]; /* at the last look */
+    struct problem_scan surveys[NODES + 1];
+    struct scan_result seen[NODES + 1]; /* at the last look */
     struct application_list listed;       /* locks */
 } w;
 
 static void look(raft_id id)
 {
-    static struct lock_survey locks;
-    const struct survey_input in = {.now = w.rig->now,
+    static struct lock_scan locks;
+    const struct scan_input in = {.now = w.rig->now,
                                     .wall_ms = rig_wall_ms(w.rig),
                                     .listed = &w.listed,
                                     .locks = &locks,
@@ -24,15 +24,15 @@ static void look(raft_id id)
                                     .reserve_bytes = HEALTH_UNKNOWN};
     struct buf line = BUF_INIT;
 
-    lock_survey_take(w.rig->nodes[id], in.now, in.wall_ms, &locks);
-    survey_look(&w.surveys[id], w.rig->nodes[id], &in, &w.seen[id], &line);
+    lock_scan_all(w.rig->nodes[id], in.now, in.wall_ms, &locks);
+    problem_scan_run(&w.surveys[id], w.rig->nodes[id], &in, &w.seen[id], &line);
     buf_done(&line);
 }
 
 static void run(mono_ms duration)
 {
-    for (mono_ms passed = 0; passed < duration; passed += SURVEY_LOOK_MS) {
-        rig_run(w.rig, SURVEY_LOOK_MS);
+    for (mono_ms passed = 0; passed < duration; passed += SCAN_INTERVAL_MS) {
+        rig_run(w.rig, SCAN_INTERVAL_MS);
         for (raft_id id = 1; id <= NODES; id++) {
             if (!w.rig->dead[id]) {
                 look(id);

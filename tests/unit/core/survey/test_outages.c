@@ -8,7 +8,7 @@ enum { NODES = 3, TTL_S = 10, START_MS = 60000, STEP_MS = 100 };
 
 static struct {
     struct rig *rig;
-    struct survey surveys[NODES + 1];
+    struct problem_scan surveys[NODES + 1];
     bool is_critical[NODES + 1]; /* the service "a", at the last look */
     bool is_unled[NODES + 1];    /* the lack of a leader is critical */
     bool lacks_standby[NODES + 1];
@@ -22,9 +22,9 @@ static struct {
 
 static void look(raft_id id)
 {
-    static struct lock_survey locks;
-    static struct survey_result seen;
-    const struct survey_input in = {.now = w.rig->now,
+    static struct lock_scan locks;
+    static struct scan_result seen;
+    const struct scan_input in = {.now = w.rig->now,
                                     .wall_ms = rig_wall_ms(w.rig),
                                     .listed = &w.listed,
                                     .locks = &locks,
@@ -32,8 +32,8 @@ static void look(raft_id id)
                                     .reserve_bytes = HEALTH_UNKNOWN};
     struct buf line = BUF_INIT;
 
-    lock_survey_take(w.rig->nodes[id], in.now, in.wall_ms, &locks);
-    survey_look(&w.surveys[id], w.rig->nodes[id], &in, &seen, &line);
+    lock_scan_all(w.rig->nodes[id], in.now, in.wall_ms, &locks);
+    problem_scan_run(&w.surveys[id], w.rig->nodes[id], &in, &seen, &line);
     buf_done(&line);
     w.is_critical[id] = w.is_unled[id] = w.lacks_standby[id] = false;
     PROBLEM_EACH (p, &seen.problems) {
@@ -84,7 +84,7 @@ static void restart(raft_id id)
 {
     rig_restart(w.rig, id);
     node_set_drained(w.rig->nodes[id], false);
-    w.surveys[id] = (struct survey){0};
+    w.surveys[id] = (struct problem_scan){0};
 }
 
 /* Only node 1 runs for that time. Returns when it has no critical lack of a leader any more. */
@@ -321,7 +321,7 @@ static void restart_in_an_outage(raft_id id)
 
     rig_kill(w.rig, id);
     restart(id);
-    survey_resume(&w.surveys[id], &(struct past_problems){.items = &outage, .count = 1});
+    problem_scan_resume(&w.surveys[id], &(struct past_problems){.items = &outage, .count = 1});
 }
 
 /* It ends when a copy is up, and the next start has its --check-start again. */

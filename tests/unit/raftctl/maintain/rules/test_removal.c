@@ -15,7 +15,7 @@
 
 static const char *const act_names[REMOVAL_ACTS] = {
     NAME(LOOK),         NAME(CATCH_UP),        NAME(LIST),
-    NAME(ADD),          NAME(SURVEY),          NAME(PROBE),
+    NAME(ADD),          NAME(CHECK_LOCKS),          NAME(PROBE),
     NAME(MOVE),         NAME(UNDRAIN),         NAME(ORDER),
     NAME(CLEAR_LINES),  NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
     NAME(REFUSE_STUCK), NAME(REFUSE_UNMOVED),  NAME(FAIL),
