@@ -262,7 +262,7 @@ static bool put_line(const struct buf *line)
 
 /* Logs that lines were dropped, and returns true if that succeeded. It ignores the log level,
  * because lines of any level may be missing. The caller holds the mutex. */
-static bool tell_dropped(const char *message, ...)
+static bool report_dropped(const char *message, ...)
 {
     struct buf line = BUF_INIT;
     va_list args;
@@ -273,9 +273,9 @@ static bool tell_dropped(const char *message, ...)
     va_start(args, message);
     format_line(&line, LOG_WARNING, "log", message, args);
     va_end(args);
-    bool told = put_line(&line);
+    bool is_written = put_line(&line);
     buf_done(&line);
-    return told;
+    return is_written;
 }
 
 void log_write(enum log_level level, const char *room, const char *message, ...)
@@ -295,7 +295,7 @@ void log_write(enum log_level level, const char *room, const char *message, ...)
     format_line(&line, level, room, message, args);
     va_end(args);
     (void)pthread_mutex_lock(&sink.mutex);
-    if (sink.dropped && tell_dropped("lines are missing here: stderr did not accept them",
+    if (sink.dropped && report_dropped("lines are missing here: stderr did not accept them",
                                      LOG_U64("dropped", sink.dropped), LOG_END)) {
         sink.dropped = 0;
     }

@@ -114,7 +114,7 @@ static struct blob *arguments_of(const struct invocation *inv)
 /* Sends an audit request on a separate connection, so that a late answer cannot disturb the
  * command. Waits briefly for the answer, so that raftd gets this request before those of the
  * command. Errors are ignored. */
-static void tell(const struct ctl *ctl, const char *name, struct admin_request *req)
+static void send_audit_request(const struct ctl *ctl, const char *name, struct admin_request *req)
 {
     const uint64_t deadline = ctl_deadline(AUDIT_TIMEOUT_MS);
     struct client *client = NULL;
@@ -138,7 +138,7 @@ struct admin_request order_begin(const struct ctl *ctl, const struct invocation 
     order.lock = inv->set[OPT_LOCK] || inv->command->names_lock ? blob_copy("1", 1) : NULL;
     (void)snprintf(order.text, sizeof order.text, "%s", inv->command->name);
     name_user(order.address, sizeof order.address);
-    tell(ctl, "begin-order", &order);
+    send_audit_request(ctl, "begin-order", &order);
     order.run.elapsed_ms = mono_now_ms(); /* order_end() subtracts it */
     return order;
 }
@@ -151,6 +151,6 @@ void order_end(const struct ctl *ctl, struct admin_request *order, int status,
                                    : e->status ? e->status
                                                : err_exit_ctl(status));
     order->reason = status < 0 ? (uint32_t)-status : 0;
-    tell(ctl, "end-order", order);
+    send_audit_request(ctl, "end-order", order);
     admin_request_done(order);
 }

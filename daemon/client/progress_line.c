@@ -74,9 +74,9 @@ void progress_begin(struct progress *p, enum progress_style style, uint64_t now)
     *p = (struct progress){.style = style, .began = now};
 }
 
-static bool is_told(const struct progress *p)
+static bool is_shown(const struct progress *p)
 {
-    return p->told.size == p->text.size && memcmp(p->told.data, p->text.data, p->text.size) == 0;
+    return p->shown.size == p->text.size && memcmp(p->shown.data, p->text.data, p->text.size) == 0;
 }
 
 void progress_await(struct progress *p, const char *words)
@@ -84,7 +84,7 @@ void progress_await(struct progress *p, const char *words)
     if (p->style == PROGRESS_TERMINAL) {
         p->text.size = 0;
         buf_put_str(&p->text, words);
-        p->waits = !is_told(p);
+        p->waits = !is_shown(p);
     }
 }
 
@@ -96,7 +96,7 @@ void progress_take(struct progress *p, const void *json, size_t json_size, uint6
     }
     describe(p, json, json_size);
     p->heard = true;
-    p->waits = !is_told(p);
+    p->waits = !is_shown(p);
     progress_tick(p, now, out);
 }
 
@@ -107,16 +107,16 @@ uint64_t progress_due(const struct progress *p)
     if (!p->waits) {
         return UINT64_MAX;
     }
-    if (p->style == PROGRESS_LINES && p->told.size && strcmp(p->step, p->told_step) == 0 &&
-        p->told_at + PROGRESS_EVERY_MS > due) {
-        due = p->told_at + PROGRESS_EVERY_MS;
+    if (p->style == PROGRESS_LINES && p->shown.size && strcmp(p->step, p->shown_step) == 0 &&
+        p->shown_at + PROGRESS_EVERY_MS > due) {
+        due = p->shown_at + PROGRESS_EVERY_MS;
     }
     return due;
 }
 
-static void tell(struct progress *p, struct buf *out)
+static void put_line(struct progress *p, struct buf *out)
 {
-    size_t before = p->told.size, size = p->text.size;
+    size_t before = p->shown.size, size = p->text.size;
 
     if (p->style == PROGRESS_TERMINAL) {
         buf_put_u8(out, '\r');
@@ -134,21 +134,21 @@ void progress_tick(struct progress *p, uint64_t now, struct buf *out)
     if (!p->waits || now < progress_due(p)) {
         return;
     }
-    tell(p, out);
+    put_line(p, out);
     p->waits = false;
-    p->told_at = now;
-    memcpy(p->told_step, p->step, sizeof p->told_step);
-    p->told.size = 0;
-    buf_put(&p->told, p->text.data, p->text.size);
+    p->shown_at = now;
+    memcpy(p->shown_step, p->step, sizeof p->shown_step);
+    p->shown.size = 0;
+    buf_put(&p->shown, p->text.data, p->text.size);
 }
 
 void progress_end(struct progress *p, struct buf *out)
 {
-    if (p->style == PROGRESS_TERMINAL && p->told.size) {
+    if (p->style == PROGRESS_TERMINAL && p->shown.size) {
         buf_put_u8(out, '\r');
-        terminal_fill(out, ' ', p->told.size);
+        terminal_fill(out, ' ', p->shown.size);
         buf_put_u8(out, '\r');
     }
     buf_done(&p->text);
-    buf_done(&p->told);
+    buf_done(&p->shown);
 }

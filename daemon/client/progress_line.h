@@ -38,9 +38,9 @@ struct progress {
     bool waits; /* the newest text is not shown yet */
     char step[PROGRESS_STEP_SIZE];
     struct buf text;
-    uint64_t told_at; /* when a text was last shown */
-    char told_step[PROGRESS_STEP_SIZE];
-    struct buf told; /* the text shown last; empty: none yet */
+    uint64_t shown_at; /* when a text was last shown */
+    char shown_step[PROGRESS_STEP_SIZE];
+    struct buf shown; /* the text shown last; empty: none yet */
 };
 
 void progress_begin(struct progress *p, enum progress_style style, uint64_t now);

@@ -128,21 +128,21 @@ void net_log_peer(struct net *n, const char *message, raft_id id, const struct c
 void net_refuse(struct net *n, struct conn *c, const struct peer_hello *hello,
                 const struct peer_refusal *refusal)
 {
-    struct peer_refusal told = *refusal;
-    struct peer_msg msg = {.type = PEER_REFUSAL, .refusal = &told};
+    struct peer_refusal sent = *refusal;
+    struct peer_msg msg = {.type = PEER_REFUSAL, .refusal = &sent};
 
     /* A stranger must not learn the cluster id here, whatever the node has put into the refusal. */
-    if (!uuid_is_set(&told.cluster) || !uuid_equal(&told.cluster, &hello->cluster)) {
-        told.cluster = (struct uuid){{0}};
-        told.index = 0;
+    if (!uuid_is_set(&sent.cluster) || !uuid_equal(&sent.cluster, &hello->cluster)) {
+        sent.cluster = (struct uuid){{0}};
+        sent.index = 0;
     }
     /* only raftctl join gets this code, and for it this is a success */
-    if (told.code == -RD_ENOT_READY) {
+    if (sent.code == -RD_ENOT_READY) {
         log_debug("net", "an invitation is open", LOG_U64("peer", hello->id),
                   LOG_STR("address", c->peer));
     } else {
         n->stats.refused_hellos++;
-        net_log_peer(n, "hello refused", hello->id, c, told.code, told.why);
+        net_log_peer(n, "hello refused", hello->id, c, sent.code, sent.why);
     }
     (void)queue_put(&c->out, &msg, n->config.queue_bytes_max);
     conn_drain(c);

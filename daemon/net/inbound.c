@@ -163,10 +163,10 @@ static bool inbound_answer(struct inbound *in)
     struct net *n = in->net;
     uint64_t hash = n->hellos[in->relation].hash;
 
-    if (in->told == hash) {
+    if (in->sent_hash == hash) {
         return true;
     }
-    in->told = hash;
+    in->sent_hash = hash;
     if (!net_put_hello(n, in->conn, in->relation)) { /* the peer does not read */
         inbound_close(in);
         return false;
@@ -175,7 +175,7 @@ static bool inbound_answer(struct inbound *in)
     return in->conn != NULL;
 }
 
-static void inbound_tell(struct inbound *in)
+static void inbound_report_hello(struct inbound *in)
 {
     struct net *n = in->net;
     struct link *l = link_find(n, in->id);
@@ -214,7 +214,7 @@ void inbound_review(struct inbound *in)
     }
     inbound_settle(in);
     if (inbound_answer(in) && in->inside && !was_inside) {
-        inbound_tell(in);
+        inbound_report_hello(in);
     }
 }
 
@@ -239,7 +239,7 @@ static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
         net_greet(in->net);
     }
     if (inbound_answer(in)) {
-        inbound_tell(in);
+        inbound_report_hello(in);
     }
 }
 
@@ -270,7 +270,7 @@ static void inbound_pass(struct inbound *in, const struct peer_hello *hello)
     }
 }
 
-static void inbound_tell_call(const struct inbound *in, const struct uuid *cluster)
+static void inbound_report_caller(const struct inbound *in, const struct uuid *cluster)
 {
     const struct net_ops *ops = &in->net->ops;
 
@@ -288,7 +288,7 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
         return;
     }
     if (!in->id && uuid_is_set(&hello->cluster) && !hello->empty) {
-        inbound_tell_call(in, &hello->cluster);
+        inbound_report_caller(in, &hello->cluster);
     }
     const enum said_news news = net_said(in->net, &in->said, hello);
     const bool is_own = net_is_own_hello(in->net, hello);
@@ -364,7 +364,7 @@ static void inbound_failed(void *arg, int code, const char *why)
                   LOG_STR("address", in->conn->peer), LOG_STR("why", why));
     }
     if (in->conn->is_foreign) {
-        inbound_tell_call(in, NULL);
+        inbound_report_caller(in, NULL);
     }
     struct link *l = in->inside ? link_find(in->net, in->id) : NULL;
     if (l) { /* its dial may have failed first */

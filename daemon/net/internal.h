@@ -109,11 +109,11 @@ struct link {
     uint32_t tries;      /* attempts since the link was up */
     struct said said;
     struct peer_hello *hello; /* the peer's last hello on this connection; NULL: none yet */
-    uint64_t told;            /* hash of our last hello on this connection */
+    uint64_t sent_hash;            /* hash of our last hello on this connection */
     uint64_t dialled;         /* net->order when this connection began */
     uint64_t copy;      /* the process that runs from a copy of the peer's directory; 0: none */
     mono_ms renewed;    /* when link_renew() began, until the link is up; 0: not renewed */
-    bool told_down;     /* the last line in the log says that there is no link */
+    bool logged_down;     /* the last line in the log says that there is no link */
     bool has_failed;    /* an attempt or the link has ever ended */
     bool refused;       /* the last attempt was refused; a changed hello may be accepted */
     bool unreachable;   /* the last attempt failed without a refusal, and no other has begun */
@@ -185,7 +185,7 @@ struct inbound {
     struct peer_hello *hello; /* the peer's last hello; NULL: none yet */
     struct said said;
     uint64_t heard; /* net->order at its first hello */
-    uint64_t told;  /* hash of our last hello on this connection */
+    uint64_t sent_hash;  /* hash of our last hello on this connection */
 };
 TAILQ_HEAD(inbound_list, inbound);
 

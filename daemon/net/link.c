@@ -100,7 +100,7 @@ static void link_log(struct link *l, const char *message, int code)
         log_notice("net", l->trial.kind ? "a link works, but could not be made again" : message,
                    LOG_U64("peer", id), LOG_STR("address", l->address), LOG_STR("why", l->why),
                    LOG_U64("suppressed", suppressed));
-        l->told_down = true;
+        l->logged_down = true;
     }
 }
 
@@ -286,8 +286,8 @@ static void link_up(struct link *l, const struct peer_hello *hello)
     l->why[0] = 0;
     conn_set_deadline(l->conn, 0, "");
     uint16_t protocol = peer_protocol(hello);
-    if (l->told_down || protocol < PEER_PROTOCOL_MAX) {
-        l->told_down = false;
+    if (l->logged_down || protocol < PEER_PROTOCOL_MAX) {
+        l->logged_down = false;
         log_info("net", "link up", LOG_U64("peer", l->id), LOG_STR("address", l->conn->peer),
                  LOG_STR("version", hello->version), LOG_U64("protocol", protocol));
     }
@@ -413,7 +413,7 @@ static void link_put_first_hello(struct link *l)
     n->ops.greeting(n->ops.arg, &hello);
     if (!l->trial.kind) {
         net_take_hello(n, &hello);
-        l->told = n->hellos[NODE_MEMBER].hash;
+        l->sent_hash = n->hellos[NODE_MEMBER].hash;
     }
     hello.trial = l->trial.kind;
     hello.dialled = link_peer(l) ? link_peer(l) : hello.id;
@@ -448,7 +448,7 @@ void link_send_hello(struct link *l)
 {
     uint64_t hash = l->net->hellos[NODE_MEMBER].hash;
 
-    if (l->told == hash) {
+    if (l->sent_hash == hash) {
         return;
     }
     if (l->state == LINK_WAITING && l->refused) {
@@ -459,7 +459,7 @@ void link_send_hello(struct link *l)
     if (l->state != LINK_HELLO && l->state != LINK_UP) {
         return; /* the next connection begins with it */
     }
-    l->told = hash;
+    l->sent_hash = hash;
     if (net_put_hello(l->net, l->conn, NODE_MEMBER)) {
         conn_flush(l->conn);
     } else {
@@ -716,7 +716,7 @@ struct link *link_new(struct net *n, const struct node_target *target)
     memcpy(l->address, target->address, sizeof l->address);
     l->name_valid = units_parse_host_port(l->address, &l->name) == 0;
     l->backoff_ms = NET_BACKOFF_MIN_MS;
-    l->told_down = true; /* so that "link up" is logged */
+    l->logged_down = true; /* so that "link up" is logged */
     link_set_state(l, LINK_WAITING);
     rd_assert(!event_assign(&l->timer, n->base, -1, 0, link_timer, l));
     if (l->name_valid) {

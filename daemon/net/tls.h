@@ -85,7 +85,7 @@ bool tls_context_is_prepared(const struct tls_context *x);
 const char *tls_context_refused_now(const struct tls_context *x);
 /* Returns the certificate information for our hello at the time `now`, in seconds since 1970. The
  * caller sets the mode. */
-struct peer_tls tls_context_told(const struct tls_context *x, int64_t now);
+struct peer_tls tls_context_hello_info(const struct tls_context *x, int64_t now);
 /* Returns true if TLS 1.3 cannot use the private key, and then appends a sentence without a full
  * stop to `why`. */
 bool tls_context_has_useless_key(const struct tls_context *x, struct buf *why);

@@ -309,20 +309,20 @@ const char *tls_context_refused_now(const struct tls_context *x)
 
 /* An expired CA counts as a fault only if our certificate depends on it, because it may no longer
  * sign anything. */
-struct peer_tls tls_context_told(const struct tls_context *x, int64_t now)
+struct peer_tls tls_context_hello_info(const struct tls_context *x, int64_t now)
 {
-    struct peer_tls told = x->told;
+    struct peer_tls info = x->hello_info;
 
     if (now < x->times.cert_from) {
-        told.fault = PEER_TLS_EARLY;
+        info.fault = PEER_TLS_EARLY;
     } else if (now >= x->times.ca_until &&
                (x->times.cert_until == x->times.ca_until ||
                 (now < x->times.cert_until && tls_context_refused_now(x)))) {
-        told.fault = PEER_TLS_AUTHORITY_EXPIRED;
+        info.fault = PEER_TLS_AUTHORITY_EXPIRED;
     } else if (now >= x->times.cert_until) {
-        told.fault = PEER_TLS_EXPIRED;
+        info.fault = PEER_TLS_EXPIRED;
     }
-    return told;
+    return info;
 }
 
 static int check_chain(const struct tls_context *x, const struct tls_files *files, struct buf *why)

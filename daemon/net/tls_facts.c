@@ -92,7 +92,7 @@ static void note_authorities(struct tls_context *x, const STACK_OF(X509) * trust
             x->times.last_ca_until = until;
         }
         if (sk_X509_num(trusted) <= PEER_TRUSTS_MAX) {
-            x->told.trusts[i] = tls_authority_id(ca);
+            x->hello_info.trusts[i] = tls_authority_id(ca);
         }
     }
 }
@@ -111,9 +111,9 @@ void tls_facts_note(struct tls_context *x)
     note_authorities(x, trusted);
     const X509 *signer = tls_issuer_of(cert, chain);
     signer = signer ? signer : tls_issuer_of(cert, trusted);
-    x->told.signer = signer ? tls_authority_id(signer) : 0;
-    x->told.valid_from = (uint64_t)x->times.cert_from;
-    x->told.valid_until = x->times.cert_until > 0 ? (uint64_t)x->times.cert_until : 0;
+    x->hello_info.signer = signer ? tls_authority_id(signer) : 0;
+    x->hello_info.valid_from = (uint64_t)x->times.cert_from;
+    x->hello_info.valid_until = x->times.cert_until > 0 ? (uint64_t)x->times.cert_until : 0;
     free_all(trusted);
 }
 
@@ -126,7 +126,7 @@ struct tls_times tls_context_times(const struct tls_context *x)
 
 bool tls_context_has_signer_of(const struct tls_context *x, const struct tls_context *other)
 {
-    return x->told.signer && x->told.signer == other->told.signer;
+    return x->hello_info.signer && x->hello_info.signer == other->hello_info.signer;
 }
 
 bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_context *other)

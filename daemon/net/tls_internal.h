@@ -16,12 +16,12 @@ struct tls_context {
     uint32_t refs;
     uint64_t digests[TLS_FILES]; /* for the key, a hash of its public half */
     struct tls_times times;
-    struct peer_tls told; /* what our hello reports, without mode and fault */
+    struct peer_tls hello_info; /* what our hello reports, without mode and fault */
     raft_id id;
     char prefix[TLS_URI_SIZE]; /* the beginning of all names in this cluster: "raftd://CLUSTER/" */
 };
 
-void tls_facts_note(struct tls_context *x); /* sets `times` and `told` */
+void tls_facts_note(struct tls_context *x); /* sets `times` and `hello_info` */
 
 /* Returns true if a session of the context `x` would accept the certificate that the peer of `ssl`
  * has shown. */

@@ -59,7 +59,7 @@ void raftd_users_advise(const struct config *config, struct buf *out)
 
 /* Gives the node a hash of the [api] users, which it reports to the other members. The hash does
  * not depend on the order of the lines. */
-static void tell_users(struct server *s, const struct users *users)
+static void report_users_hash(struct server *s, const struct users *users)
 {
     uint32_t count = 0, hash = 0;
 
@@ -82,7 +82,7 @@ void raftd_api_set_certs(struct server *s, struct tls_context *x)
 
 bool raftd_access_take(struct server *s, struct raftd_access *access)
 {
-    tell_users(s, access->users);
+    report_users_hash(s, access->users);
     bool changed = access->users && api_set_users(s->api, access->users);
 
     access->users = NULL;
@@ -139,7 +139,7 @@ int raftd_api_open(struct server *s)
     }
     config.host_names = config.is_open ? NULL : &s->host_names;
     s->api_is_of_systemd = config.listen.fds_count > 0;
-    tell_users(s, access.users);
+    report_users_hash(s, access.users);
     config.users = access.users;
     config.tls = s->api_certs = access.tls;
     return api_open(s->base, &s->calls, &config, &s->api);

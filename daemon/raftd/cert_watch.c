@@ -165,7 +165,7 @@ static void judge_expiry(struct server *s)
 void raftd_cert_watch_turn(struct server *s)
 {
     if (s->now >= raftd_certs_due(s)) {
-        raftd_certs_tell(s);
+        raftd_certs_update_hello(s);
         judge_expiry(s);
     }
 }
@@ -240,7 +240,7 @@ void raftd_cert_look_take(struct server *s, struct cert_look *l)
     } else {
         take_comparison(s, l);
     }
-    raftd_certs_tell(s);
+    raftd_certs_update_hello(s);
     judge_expiry(s);
 }
 

@@ -8,7 +8,7 @@
 #include "raftd/internal.h"
 
 enum {
-    CERTS_TELL_MS = 1000,
+    CERTS_REPORT_MS = 1000,
     CERTS_SKEW_S = 10, /* time for a member to report that its certificate has expired */
 };
 
@@ -237,23 +237,23 @@ static bool refuses_by_clock(const struct server *s, uint64_t now)
     return false;
 }
 
-void raftd_certs_tell(struct server *s)
+void raftd_certs_update_hello(struct server *s)
 {
     const uint64_t now = mono_wall_ms() / 1000;
-    struct peer_tls told = {.mode = PEER_TLS_OFF};
+    struct peer_tls status = {.mode = PEER_TLS_OFF};
 
     if (s->certs) {
-        told = tls_context_told(s->certs, (int64_t)now);
-        told.mode = s->config->tls_optional ? PEER_TLS_OPTIONAL : PEER_TLS_ON;
-        if (!told.fault && refuses_by_clock(s, now)) {
-            told.fault = PEER_TLS_WRONG_CLOCK;
+        status = tls_context_hello_info(s->certs, (int64_t)now);
+        status.mode = s->config->tls_optional ? PEER_TLS_OPTIONAL : PEER_TLS_ON;
+        if (!status.fault && refuses_by_clock(s, now)) {
+            status.fault = PEER_TLS_WRONG_CLOCK;
         }
     }
-    node_set_tls(s->node, &told);
-    s->certs_tell_at = s->now + CERTS_TELL_MS;
+    node_set_tls(s->node, &status);
+    s->certs_report_at = s->now + CERTS_REPORT_MS;
 }
 
 mono_ms raftd_certs_due(const struct server *s)
 {
-    return s->certs ? s->certs_tell_at : UINT64_MAX;
+    return s->certs ? s->certs_report_at : UINT64_MAX;
 }

@@ -212,8 +212,8 @@ int raftd_certs_reload(struct server *s, struct raftd_read *read, struct buf *er
  * ownership of `x`, which may be NULL. */
 bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh);
 /* Updates the TLS status that this node reports to the other members in its hello. */
-void raftd_certs_tell(struct server *s);
-/* Returns when raftd_certs_tell() is due next, or UINT64_MAX without TLS. */
+void raftd_certs_update_hello(struct server *s);
+/* Returns when raftd_certs_update_hello() is due next, or UINT64_MAX without TLS. */
 mono_ms raftd_certs_due(const struct server *s);
 
 /* cert_watch.c: the problems of the certificates, and the periodic checks of their files */

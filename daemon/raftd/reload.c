@@ -69,7 +69,7 @@ static void put_files(const struct reload *r, struct changes *taken)
 
 /* Appends the JSON answer of a reload, and logs which changes were applied and which need a
  * restart. It compares all options of the table, so none can be forgotten. */
-static void tell_changes(const struct reload *r, struct buf *said)
+static void report_changes(const struct reload *r, struct buf *said)
 {
     struct jw json = jw_begin(said);
     struct changes taken = {.reload = r, .json = &json, .reloadable = true};
@@ -144,9 +144,9 @@ static void reload(struct server *s, struct config *fresh, struct tls_context *c
                                     tls_context_digest(s->api_certs, TLS_CLIENT_CA);
     r.certs_changed = raftd_certs_take(s, certs, fresh);
     r.users_changed = raftd_access_take(s, access);
-    tell_changes(&r, said);
+    report_changes(&r, said);
     take(s, fresh, r.tls_waits);
-    raftd_certs_tell(s);
+    raftd_certs_update_hello(s);
     server_peer_port_review(s);
 }
 

@@ -35,7 +35,7 @@ static void update_hello(struct server *s)
 
 void raftd_introduce(struct server *s)
 {
-    raftd_certs_tell(s);
+    raftd_certs_update_hello(s);
     update_hello(s);
     update_targets(s);
     show_log_lines_begin(s);

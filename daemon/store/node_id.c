@@ -26,7 +26,7 @@ static bool become_owner(int dir_fd)
 /* Runs in the child process: reads the environment `name`, writes the result to the pipe `to`, and
  * exits. Log lines and core files are suppressed, because they would only repeat what the next
  * start reports. */
-[[noreturn]] static void tell(int dir_fd, const char *name, int to)
+[[noreturn]] static void run_reader_child(int dir_fd, const char *name, int to)
 {
     char here[] = ".";
 
@@ -50,7 +50,7 @@ static struct store_glance ask_child(int dir_fd, const char *name)
     }
     const pid_t pid = fork();
     if (pid == 0) {
-        tell(dir_fd, name, ends[1]);
+        run_reader_child(dir_fd, name, ends[1]);
     }
     (void)close(ends[1]);
     if (pid > 0) {

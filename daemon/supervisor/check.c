@@ -93,7 +93,7 @@ static void begin_checks(struct check *c, const struct resource_context *context
     struct resource *r = &c->resource;
 
     c->is_due = false;
-    c->told = 0;
+    c->notified_starts = 0;
     if (!c->task.script) {
         c->task.began = 0;
         c->task.has_passed = false;
@@ -117,15 +117,15 @@ static void start(struct resource *r, struct resource_context *context)
 
 /* Notifies the checker that the program has started or restarted. raftctl tracks the start period,
  * too, so that a reload does not extend it. */
-static void tell_start(struct check *c, const struct resource_context *context)
+static void notify_checker_of_start(struct check *c, const struct resource_context *context)
 {
     if (!c->task.began || (c->restarts != context->restarts && c->task.has_passed)) {
         c->task.began = mono_now_ms();
         c->task.has_passed = false;
     }
-    c->started_at = c->told ? c->started_at : mono_now_ms();
+    c->started_at = c->notified_starts ? c->started_at : mono_now_ms();
     c->restarts = context->restarts;
-    c->told = 1 + context->restarts;
+    c->notified_starts = 1 + context->restarts;
     subprocess_send(&c->checker, &context->job.group, sizeof context->job.group);
 }
 
@@ -148,7 +148,7 @@ static void follow_pause(struct resource *r, struct resource_context *context)
     } else if (r->fds[0] >= 0 && !c->is_outdated) {
         subprocess_send(&c->checker, &none, sizeof none);
     }
-    c->told = c->task.began = 0;
+    c->notified_starts = c->task.began = 0;
     c->task.has_passed = false;
 }
 
@@ -157,12 +157,12 @@ static void take_report(struct check *c, const struct resource_context *context)
     struct resource *r = &c->resource;
     struct checker_report report;
 
-    if (context->job.group && c->told != 1 + context->restarts &&
+    if (context->job.group && c->notified_starts != 1 + context->restarts &&
         !context->supervisor->tenure.is_paused && !context->units_resume) {
-        tell_start(c, context);
+        notify_checker_of_start(c, context);
     }
     const int code = subprocess_next(&c->checker, &report, sizeof report);
-    if (code > 0 && (!c->told || report.began < c->started_at)) { /* from before a pause */
+    if (code > 0 && (!c->notified_starts || report.began < c->started_at)) { /* from before a pause */
         return;
     }
     if (code > 0 && report.news == CHECKER_PASSED) {

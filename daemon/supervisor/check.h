@@ -12,7 +12,7 @@ struct check {
     struct resource resource; /* has the checker's socket while its reports matter */
     struct checker_task task;
     struct subprocess checker;
-    uint64_t told; /* starts of the program that the checker knows of; 0 while it is idle */
+    uint64_t notified_starts; /* starts of the program that the checker knows of; 0 while it is idle */
     struct checker_report last;    /* a standby's last result; `began` is 0 before the first */
     struct checker_report refusal; /* the last failed run for a planned move */
     mono_ms refuses_until;         /* until this time, that run overrides `last` */

@@ -63,7 +63,7 @@ static struct resource *live(const struct loop *l, uint32_t number)
                                                                    : l->plan.resources[number];
 }
 
-static void tell_all(struct loop *l, enum effect_type type)
+static void notify_resources(struct loop *l, enum effect_type type)
 {
     for (uint32_t i = 0; i < SUPERVISOR_RESOURCES_MAX; i++) {
         struct resource *r = live(l, i);
@@ -103,7 +103,7 @@ static void carry_out(struct loop *l, const struct effect *effect,
         break;
     case EFFECT_DEADLINE:
     case EFFECT_PAUSE:
-        tell_all(l, effect->type);
+        notify_resources(l, effect->type);
         break;
     case EFFECT_NOTE:
         ctl_note(&l->ctl, "raftctl: %s: %s", l->plan.inv->command->name, all->note);
@@ -116,7 +116,7 @@ static void carry_out(struct loop *l, const struct effect *effect,
 
 /* ---- Events ---- */
 
-static void tell(struct loop *l, const struct supervisor_event *event)
+static void dispatch_event(struct loop *l, const struct supervisor_event *event)
 {
     struct supervisor_effects effects;
 
@@ -169,7 +169,7 @@ static void look_at_fitness(struct loop *l)
         }
         l->fitness_at = ctl_deadline(FITNESS_MS);
     }
-    tell(l, event);
+    dispatch_event(l, event);
 }
 
 static void turn_resources(struct loop *l)
@@ -188,7 +188,7 @@ static void turn_resources(struct loop *l)
             if (report.type == EVENT_DOWN) {
                 reset(r);
             }
-            tell(l, &report);
+            dispatch_event(l, &report);
         }
     }
 }
@@ -206,11 +206,11 @@ static void apply_reload(struct loop *l)
                                               next->candidate.value != l->link.lock.value};
 
     l->link.lock = next->candidate;
-    l->link.told_preferred = false;
+    l->link.has_warned_of_preferred = false;
     uplink_set_label(&l->link, options_label(l->plan.inv));
     l->plan.service->is_outdated = true;
     notifier_reload(&l->notifier);
-    tell(l, &(struct supervisor_event){.type = EVENT_RELOAD, .reload = settings});
+    dispatch_event(l, &(struct supervisor_event){.type = EVENT_RELOAD, .reload = settings});
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         struct resource *r = l->plan.resources[i];
 
@@ -228,7 +228,7 @@ static void mind_file(struct loop *l)
     if (order == RELOAD_APPLY) {
         apply_reload(l);
     } else if (order == RELOAD_LEAVE) {
-        tell(l, &(struct supervisor_event){.type = EVENT_SIGNAL});
+        dispatch_event(l, &(struct supervisor_event){.type = EVENT_SIGNAL});
     }
 }
 
@@ -250,16 +250,16 @@ static void take_turn(struct loop *l)
 
     event.signal = signals_fd(l) < 0 ? 0 : relay_next_ending(&l->context.relay);
     if (event.signal) {
-        tell(l, &event);
+        dispatch_event(l, &event);
     }
     mind_file(l);
     look_at_fitness(l);
     turn_resources(l);
     uplink_report_wait(&l->link);
     while (uplink_next(&l->link, &event)) {
-        tell(l, &event);
+        dispatch_event(l, &event);
     }
-    tell(l, &(struct supervisor_event){.type = EVENT_TIMER});
+    dispatch_event(l, &(struct supervisor_event){.type = EVENT_TIMER});
 }
 
 static void doze(struct loop *l)
@@ -317,7 +317,7 @@ static void orphaned(void *loop)
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         reset(l->plan.resources[i]);
     }
-    tell(l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.left});
+    dispatch_event(l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.left});
     run(l);
 }
 

@@ -163,7 +163,7 @@ static const char *why_away(const struct route *r)
     return r->unheard[0] ? r->unheard : r->unmoved[0] ? r->unmoved : ELSEWHERE;
 }
 
-static void tell_arrival(const struct route *r, const struct resource_context *c)
+static void print_arrival(const struct route *r, const struct resource_context *c)
 {
     const struct attach *a = &r->attach;
     const uint64_t took_ms = mono_now_ms() - r->missed_at;
@@ -178,13 +178,13 @@ static void tell_arrival(const struct route *r, const struct resource_context *c
     }
 }
 
-static void tell(struct route *r, const struct resource_context *c, bool is_away)
+static void print_route_change(struct route *r, const struct resource_context *c, bool is_away)
 {
     if (is_away && !r->missed_at) {
         r->missed_at = mono_now_ms();
         ctl_note(c->ctl, "raftctl: lock: " ELSEWHERE ", so it is moved");
     } else if (!is_away && r->missed_at) {
-        tell_arrival(r, c);
+        print_arrival(r, c);
         r->missed_at = 0;
         r->unmoved[0] = 0;
     }
@@ -199,7 +199,7 @@ static void follow(struct route *r, const struct resource_context *c, bool is_fi
     const bool is_away = verdict != ATTACH_ARRIVED;
     const char *ailment = is_away ? why_away(r) : "";
 
-    tell(r, c, is_away);
+    print_route_change(r, c, is_away);
     if (verdict == ATTACH_FAILED) {
         (void)ctl_fail(&r->resource.error, -RD_ENOT_READY,
                        "the address did not arrive within %s: %s. " ADVICE,
@@ -214,7 +214,7 @@ static void follow(struct route *r, const struct resource_context *c, bool is_fi
 
         (void)snprintf(r->ailment, sizeof r->ailment, "%s", ailment);
         up->is_starting = is_away;
-        up->is_told = true;
+        up->prints_own_messages = true;
         up->trouble.text = r->ailment;
         up->trouble.public_why = r->unheard[0] || r->unmoved[0] ? "--attach fails" : NULL;
     }

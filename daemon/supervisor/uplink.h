@@ -23,7 +23,7 @@ struct uplink { /* the caller sets the first three fields, and the rest to zeros
     struct exec_facts exec;
     uint64_t ids[QUERY_TYPES]; /* the id of the last request of each type on this connection */
     bool is_new, is_broken;    /* the connection has opened or failed, which is not reported yet */
-    bool told_differs, told_preferred, told_ignored;
+    bool has_warned_of_difference, has_warned_of_preferred, has_warned_of_ignored_name;
     mono_ms reported_wait_at;
     char label[INSTANCE_LABEL_SIZE];
     struct ctl_error error; /* these five have the texts of the last event */

@@ -147,7 +147,7 @@ static void transfer(host *h)
 /* A client takes each claim. With `releases` it is a holder, which stops for a hand-over. */
 static void take_claim(const host *h)
 {
-    const uint32_t claim = options[O_timed] ? raft_claim_to_tell(h->raft, w.g.now) : 0;
+    const uint32_t claim = options[O_timed] ? raft_claim_to_issue(h->raft, w.g.now) : 0;
 
     if (claim && w.g.now + claim > w.of[h->id].claim_until) {
         enter(h);

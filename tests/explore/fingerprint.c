@@ -44,7 +44,7 @@ void fingerprint_init(void)
         /* The functions below count it, where it matters: */
         X(state) X(leader) X(vote) X(commit) X(votes) X(votes_count) X(pre_votes) X(peers) X(reads)
         X(transfer) X(seq) X(asked_after) X(heard.at) X(heard.leader) X(gone) X(refuse_until)
-        X(vote_until) X(election_deadline) X(heartbeat_deadline) X(claim_told) X(claim_held)
+        X(vote_until) X(election_deadline) X(heartbeat_deadline) X(claim_issued_until) X(claim_held)
         X(claims_given) X(claims_received) X(claims_before)
         /* Left out: */
         X(now) X(seq_start) X(saves_taken) X(saves_done) X(hard_taken) X(takeover_ms) X(timing)
@@ -53,7 +53,7 @@ void fingerprint_init(void)
     MASK(of_transfer, transfer, X(seq) X(deadline) X(waits_until) X(claims_end) X(stop_began) X(stop_by))
     MASK(of_peer, progress,
         X(address) X(state) X(next) X(probed) X(probed_seq) X(commit_sent) X(ack_seq) X(ack_stamp)
-        X(contact) X(cut_seq) X(had_all_at) X(leaving_told) X(window_count)
+        X(contact) X(cut_seq) X(had_all_at) X(removal_sent_seq) X(window_count)
         /* Left out: */
         X(answer_ms) X(beats) X(moved) X(append_ms) X(round_last) X(round_began) X(round_from)
         X(round_took) X(round_size) X(leaving_until) X(window) X(window_head) X(window_bytes))
@@ -112,7 +112,7 @@ static uint64_t hash_peer(const struct raft *r, const struct progress *p)
         may_change |= w.left[i] || (options[O_adds] && membership_voters(m) < m->members_count);
     }
     return MIX(masked(&of_peer, p), p->state == PROGRESS_PROBE ? p->probed : p->match,
-               p->state == PROGRESS_SNAPSHOT, p->leaving_told != 0, age(p->ack_stamp, T),
+               p->state == PROGRESS_SNAPSHOT, p->removal_sent_seq != 0, age(p->ack_stamp, T),
                may_move && progress_heard_within(p, 3 * r->config.heartbeat_ms + 1, w.g.now),
                may_change && progress_heard_within(p, T, w.g.now),
                may_change && !membership_is_voter(m, p->id) && w.g.now < p->had_all_at + T,
@@ -145,7 +145,7 @@ static uint64_t hash_times(const host *h)
 
     return MIX(age(r->heard.at, 2 * T), r->heard.leader, r->gone, until(r->refuse_until),
                until(r->vote_until), until(LEADS(h) ? r->heartbeat_deadline : r->election_deadline),
-               until(r->claim_told), until(r->claim_held), until(claims_after(r)),
+               until(r->claim_issued_until), until(r->claim_held), until(claims_after(r)),
                options[O_releases] ? MIX(until(r->claims_given.until), until(r->claims_before)) : 0,
                until(w.of[h->id].claim_until));
 }

@@ -558,7 +558,7 @@ static void happen(struct world *w, struct cursor *in)
         node_retire(w->node, w->now + PATIENCE_MS);
         break;
     case 4:
-        node_claim_told(w->node);
+        node_claim_issued(w->node);
         break;
     case 5:
         node_claim_held(w->node);

@@ -519,7 +519,7 @@ static void tell_claim(struct core *c, struct cursor *in)
     mono_ms until = c->now + raft_claim_remaining(c->r, c->now);
 
     if (how & 1) {
-        raft_claim_told(c->r, until);
+        raft_claim_issued(c->r, until);
     } else {
         raft_claim_held(c->r, until);
     }

@@ -385,7 +385,7 @@ static void run_retire(struct golden *g, const struct words *w)
 
 static void run_claimed(struct golden *g, const struct words *w)
 {
-    raft_claim_told(running(g, w->word[1])->raft, g->now + number(w->word[2]));
+    raft_claim_issued(running(g, w->word[1])->raft, g->now + number(w->word[2]));
 }
 
 static void run_shortest(struct golden *g, const struct words *w)

@@ -580,8 +580,8 @@ void golden_status(struct golden *g, raft_id id)
     }
     raft_view_get(c->raft, &v);
     status_more(g, &v, &more);
-    if (raft_claim_to_tell(c->raft, g->now) != raft_claim_remaining(c->raft, g->now)) {
-        buf_printf(&more, " for-sidecars=%" PRIu32, raft_claim_to_tell(c->raft, g->now));
+    if (raft_claim_to_issue(c->raft, g->now) != raft_claim_remaining(c->raft, g->now)) {
+        buf_printf(&more, " for-sidecars=%" PRIu32, raft_claim_to_issue(c->raft, g->now));
     }
     golden_say(g,
                "%" PRIu32 " %s term=%" PRIu64 " vote=%" PRIu32 " leader=%" PRIu32 " commit=%" PRIu64

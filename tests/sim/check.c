@@ -253,7 +253,7 @@ static void check_public(struct sim *s, struct sim_host *h, const struct raft_vi
     struct node_public p;
 
     node_public_get(h->node, host_clock(s, h), &p);
-    uint32_t claim = raft_claim_to_tell(node_raft(h->node), host_clock(s, h));
+    uint32_t claim = raft_claim_to_issue(node_raft(h->node), host_clock(s, h));
     const bool may_pass_on = /* a leader with the priority 0 first looks for a successor */
         s->applications.has_priorities && !h->programs.priority &&
         (v->transfer || s->now < s->applications.led_since + sim_timeouts(s, 3) ||

@@ -85,7 +85,7 @@ static void tell(struct sim *s, struct sim_host *h, const struct node_public *p)
 {
     sim_us until = claims_tell(s, h, p);
 
-    node_claim_told(h->node);
+    node_claim_issued(h->node);
     h->claim_until = mono_later(until, h->claim_until);
 }
 
@@ -167,7 +167,7 @@ void claims_check(struct sim *s, struct sim_host *h, const struct raft_view *v)
         check_leases(s, h, v);
     }
     /* If leaders hand over only because their disks hang, they pass on every claim. */
-    claim = raft_claim_to_tell(node_raft(h->node), now);
+    claim = raft_claim_to_issue(node_raft(h->node), now);
     if (claim > 0 && s->knobs.bounded_clocks && !s->knobs.churn) {
         const struct node_public p = {.fence = v->term,
                                       .lease_remaining_ms = (uint32_t)mono_left(now, now + claim)};

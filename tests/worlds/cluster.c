@@ -55,7 +55,7 @@ bool node_has_finding(const struct node *n, raft_id member, enum problem_code co
 raft_id refusals_survivor(const struct node *n, mono_ms now) { return 0; }
 raft_id node_in_maintenance(const struct node *n, struct permit *out) { return 0; }
 struct link_gain link_reports_gain(const struct node *n, raft_id voter) { return (struct link_gain){0}; }
-const struct peer_progress *report_told(const struct node *n, mono_ms now) { return NULL; }
+const struct peer_progress *report_from_leader(const struct node *n, mono_ms now) { return NULL; }
 uint32_t leader_history_hash(const char *name) { return 0; }
 bool handover_may_begin(const struct node *n) { return n->raft->view.state == RAFT_LEADER && !c->is_moving; }
 const struct raft_member *membership_find(const struct raft_membership *m, raft_id id) { return &m->members[id - 1]; }
@@ -337,7 +337,7 @@ static void boot(uint32_t h)
     static struct application_list list;
 
     hosts_free(n);
-    memset(n->hosts.told, 0, sizeof n->hosts.told);
+    memset(n->hosts.reported, 0, sizeof n->hosts.reported);
     memset(n->hosts.sources, 0xff, sizeof n->hosts.sources);
     memset(&n->applications, 0, sizeof n->applications);
     n->auto_handover = (struct auto_handover){.links.look_at = NEVER};

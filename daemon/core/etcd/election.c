@@ -179,7 +179,7 @@ static void follow(struct call *call);
 
 /* Sends the observer the holder at this revision, if the holder or its value has changed, and
  * continues with follow(). */
-static void tell(struct call *call, uint64_t revision)
+static void send_holder(struct call *call, uint64_t revision)
 {
     struct observer *seen = call->own;
     struct state_kv holder = {0};
@@ -212,14 +212,14 @@ static void follow(struct call *call)
     enum watch_found found = watch_read(call->watches->open, &budget, &event);
     if (found == WATCH_CANCELLED) {
         lock_candidate_watch(call);
-        tell(call, state_revision(call_state(call)));
+        send_holder(call, state_revision(call_state(call)));
     } else if (found != WATCH_EVENT) {
         call_wait(call, follow);
     } else if (seen->fence &&
                (event.deleted ? event.previous : event.kv).create_revision > seen->fence) {
         call_yield(call, follow);
     } else {
-        tell(call, event.kv.mod_revision);
+        send_holder(call, event.kv.mod_revision);
     }
 }
 
@@ -233,7 +233,7 @@ static void caught_up(struct call *call)
         call_sleep(call, call->calls->now + LOCK_CANDIDATE_RETRY_MS, catch_up);
     } else if (!call_blocks(call, caught_up)) {
         lock_candidate_watch(call);
-        tell(call, state_revision(call_state(call)));
+        send_holder(call, state_revision(call_state(call)));
     }
 }
 

@@ -34,18 +34,18 @@ void etcd_check_health(struct call *call)
     }
 }
 
-static void tell(struct call *call)
+static void send_health(struct call *call)
 {
-    Etcd__HealthCheckResponse answer = health_of(call), *told = call->own;
+    Etcd__HealthCheckResponse answer = health_of(call), *sent = call->own;
 
     if (call->entrance->is_draining) {
         call_cut(call, calls_stop_error(false));
-    } else if (!call_blocks(call, tell)) {
-        if (answer.status != told->status) {
-            told->status = answer.status;
+    } else if (!call_blocks(call, send_health)) {
+        if (answer.status != sent->status) {
+            sent->status = answer.status;
             call_send(call, &answer.base);
         }
-        call_wait(call, tell);
+        call_wait(call, send_health);
     }
 }
 
@@ -53,8 +53,8 @@ void etcd_watch_health(struct call *call)
 {
     (void)call_own(call, sizeof(Etcd__HealthCheckResponse), NULL);
     call->outlasts_leader = true;
-    call->stop = tell;
-    tell(call);
+    call->stop = send_health;
+    send_health(call);
 }
 
 static void wake(struct call *call)

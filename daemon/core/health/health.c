@@ -374,7 +374,7 @@ static void find_of_members(const struct health_facts *f, struct problem_list *l
     find_no_returns(f, list);
 }
 
-static void add_if_told(struct problem_list *list, enum problem_code code, const char *text)
+static void add_if_reported(struct problem_list *list, enum problem_code code, const char *text)
 {
     if (text_of(text)[0]) {
         problem_add(list, &(struct problem_draft){.code = code}, "%s", text);
@@ -401,8 +401,8 @@ void health_find(const struct health_facts *f, struct problem_list *list)
         !reason_of_disk(f)) {
         problem_add(list, &no_claim, "%s", f->reason);
     }
-    add_if_told(list, PROBLEM_TWO_CLUSTERS, f->two_clusters);
-    add_if_told(list, PROBLEM_QUOTA_FULL, f->quota);
+    add_if_reported(list, PROBLEM_TWO_CLUSTERS, f->two_clusters);
+    add_if_reported(list, PROBLEM_QUOTA_FULL, f->quota);
 }
 
 /* ---- The overall status ---- */

@@ -75,23 +75,23 @@ void start_times_end_scan(struct start_times *o, bool is_whole)
 
 struct blob *start_times_send(const struct start_times *o, uint64_t now)
 {
-    struct sent_start_time told[START_TIMES_SENT_MAX];
+    struct sent_start_time sent[START_TIMES_SENT_MAX];
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < o->count && count < START_TIMES_SENT_MAX; i++) {
         if (o->items[i].look && !o->items[i].is_local) {
-            told[count++] = (struct sent_start_time){o->items[i].key, age_of(&o->items[i], now)};
+            sent[count++] = (struct sent_start_time){o->items[i].key, age_of(&o->items[i], now)};
         }
     }
-    return count ? blob_copy(told, count * sizeof *told) : NULL;
+    return count ? blob_copy(sent, count * sizeof *sent) : NULL;
 }
 
-void start_times_merge(struct start_times *o, const struct blob *told, uint64_t now, bool is_of_leader)
+void start_times_merge(struct start_times *o, const struct blob *sent, uint64_t now, bool is_of_leader)
 {
     enum { JITTER_MS = 200 }; /* messages take time, and a shown time should not wander */
 
-    for (size_t i = 0; told && i < told->size / sizeof(struct sent_start_time); i++) {
-        const struct sent_start_time *t = (const struct sent_start_time *)(const void *)told->data + i;
+    for (size_t i = 0; sent && i < sent->size / sizeof(struct sent_start_time); i++) {
+        const struct sent_start_time *t = (const struct sent_start_time *)(const void *)sent->data + i;
         const int64_t since = (int64_t)now - (int64_t)t->age_ms;
 
         if (o->count >= START_TIMES_MAX ||

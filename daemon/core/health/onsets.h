@@ -50,10 +50,10 @@ void start_times_end_scan(struct start_times *o, bool is_whole);
 /* Returns a new blob with the ages of the conditions to send to other members, or NULL if there are
  * none. */
 struct blob *start_times_send(const struct start_times *o, uint64_t now);
-/* Merges the start times that another member has sent; `told` may be NULL. The leader's times
+/* Merges the start times that another member has sent; `sent` may be NULL. The leader's times
  * replace this node's, but those of a new leader only if they are earlier. A follower's times are
  * taken only if they precede this node's first scan with a leader's report, because this node
  * cannot have seen those. */
-void start_times_merge(struct start_times *o, const struct blob *told, uint64_t now, bool is_of_leader);
+void start_times_merge(struct start_times *o, const struct blob *sent, uint64_t now, bool is_of_leader);
 
 #endif

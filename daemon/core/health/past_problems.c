@@ -200,7 +200,7 @@ static void end(struct past_problems *h, struct past_problem *p, const struct pa
                    : p->is_end_unseen ? p->length_ms
                                       : p->length_ms + unseen_ms;
     edit(h, p);
-    look->tell(look->arg, p, NULL);
+    look->on_change(look->arg, p, NULL);
 }
 
 /* Returns true if a problem may still last although the scan's list lacks it, because the list
@@ -288,7 +288,7 @@ static void begin(struct past_problems *h, const struct problem *present,
     struct past_problem *p = append(h, item, &words);
     if (p) {
         edit(h, p);
-        look->tell(look->arg, p, present);
+        look->on_change(look->arg, p, present);
     }
 }
 

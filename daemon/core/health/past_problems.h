@@ -55,7 +55,7 @@ struct past_look {
     mono_ms now;
     uint64_t wall_ms;
     /* Called when a problem begins or becomes critical, and with `present` NULL when it ends. */
-    void (*tell)(void *arg, const struct past_problem *past, const struct problem *present);
+    void (*on_change)(void *arg, const struct past_problem *past, const struct problem *present);
     void *arg;
 };
 

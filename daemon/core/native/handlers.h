@@ -20,7 +20,7 @@ struct native { /* the `own` of each call */
     struct blob *released; /* the name of the lock whose holder the write removes */
     uint32_t marks;        /* number of flags of the revoked lease (core/state/own.h) */
     void *memory;          /* freed with the call */
-    uint64_t told;         /* what a stream sent last; for a release, the index at which it began */
+    uint64_t last_sent;         /* what a stream sent last; for a release, the index at which it began */
     mono_ms beat_at;       /* time of the next heartbeat */
 };
 

@@ -83,7 +83,7 @@ static struct blob *release_txn(const struct call *call)
     const struct state_op revoke = {.type = STATE_OP_REVOKE,
                                     .flags = STATE_IN_PARTS,
                                     .lease = call->lease,
-                                    .granted_by = native_of(call)->told};
+                                    .granted_by = native_of(call)->last_sent};
     const struct instance_facts facts = admin_request_facts(native_request(call));
 
     return lock_end_txn_with_facts(&revoke, reason_of(call), &facts);
@@ -107,7 +107,7 @@ static void repeat_release(struct call *call)
 {
     const struct state_lease *lease = state_lease(call_state(call), call->lease);
 
-    if (lease && lease->granted <= native_of(call)->told) {
+    if (lease && lease->granted <= native_of(call)->last_sent) {
         call_write(call, release_txn(call), repeated_release);
     } else {
         call_reply(call, NULL);
@@ -185,7 +185,7 @@ static void revoke_now(struct call *call)
     if (native_spare_holder(call)) {
         return;
     }
-    own->told = state_index(call_state(call));
+    own->last_sent = state_index(call_state(call));
     call->undo = yields ? repeat_release : NULL;
     if (yields && own->released) {
         skip_catch_up(call, skip_and_release);

@@ -411,10 +411,10 @@ static void follow(struct call *call)
     lock_candidate_watch(call);
     watch_marks(call, lease);
     uint64_t mark = news_of(call, &holder, lease);
-    if (native_of(call)->told != mark) {
+    if (native_of(call)->last_sent != mark) {
         struct buf *json = call_text(call);
 
-        native_of(call)->told = mark;
+        native_of(call)->last_sent = mark;
         lock_report(json, call->calls->config.node, native_request(call)->key, &holder);
         call_send(call, &(struct native_news){.topic = NATIVE_NEWS_HOLDER, .holder = json});
     }

@@ -101,7 +101,7 @@ void native_beat(struct call *call, uint64_t revision)
 {
     struct native *own = native_of(call);
 
-    own->told = revision ? revision : own->told;
+    own->last_sent = revision ? revision : own->last_sent;
     call_send(call, &(struct native_news){.topic = NATIVE_NEWS_NOTHING, .revision = revision});
 }
 

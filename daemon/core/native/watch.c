@@ -28,11 +28,11 @@ static void refuse_compacted(struct call *call)
              &(struct call_error){.code = -RD_ECOMPACTED, .why = call->why, .json = buf_str(json)});
 }
 
-static void tell_revision(struct call *call)
+static void send_revision(struct call *call)
 {
     uint64_t revision = watch_revision(call->watches->open);
 
-    if (native_of(call)->told < revision) {
+    if (native_of(call)->last_sent < revision) {
         native_beat(call, revision);
     }
 }
@@ -57,10 +57,10 @@ static enum watch_found send_changes(struct call *call)
     }
     if (last) {
         news.revision = watch_revision(w);
-        native_of(call)->told = min_u64(news.revision, last);
+        native_of(call)->last_sent = min_u64(news.revision, last);
         call_send(call, &news);
     } else if (found == WATCH_IDLE && !native_of(call)->options.beat_ms) {
-        tell_revision(call);
+        send_revision(call);
     }
     return found;
 }
@@ -117,11 +117,11 @@ static void begin(struct call *call)
         call_fail(call, -RD_EFUTURE, call->why);
         return;
     }
-    native_of(call)->told = watch_revision(call->watches->open);
+    native_of(call)->last_sent = watch_revision(call->watches->open);
     call_send(call,
-              &(struct native_news){.topic = NATIVE_NEWS_BEGUN, .revision = native_of(call)->told});
+              &(struct native_news){.topic = NATIVE_NEWS_BEGUN, .revision = native_of(call)->last_sent});
     if (r->progress) {
-        call_at_checkpoints(call, tell_revision);
+        call_at_checkpoints(call, send_revision);
     }
     call->stop = follow;
     follow(call);

@@ -31,7 +31,7 @@ enum {
 /* What a member reports about itself in addition to its instance list. The struct has no
  * padding. */
 struct peer_host {
-    uint16_t is_told; /* false until the member has reported */
+    uint16_t is_reported; /* false until the member has reported */
     bool is_drained;
     bool has_exec; /* a holder, such as raftctl exec, waits for a claim there or has one */
     uint32_t applications[APPLICATION_RANKS];

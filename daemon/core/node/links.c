@@ -44,7 +44,7 @@ static bool is_kept_by_leader(const struct node *n, mono_ms proved_since)
     const mono_ms sure_at = proved_since + 2 * (mono_ms)known_timeouts(n).longest;
 
     return self_member(n) && (self_known_leader(n, n->now) == n->config.raft.id ||
-                              (report_told(n, n->now) && n->report.told_at >= sure_at));
+                              (report_from_leader(n, n->now) && n->report.received_at >= sure_at));
 }
 
 /* Records the refusal, and returns true if it shows that `recover` has split the cluster. Both

@@ -274,7 +274,7 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
         .is_cut_off = node_is_cut_off(n, now),
         .leader = self_known_leader(n, now),
         .term = view.term,
-        .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_to_tell(n->raft, now)),
+        .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_to_issue(n->raft, now)),
         .contact_ms = view.state == RAFT_LEADER ? 0
                       : led_last(n, &view)      ? now - led_last(n, &view)
                                                 : UINT64_MAX,
@@ -351,12 +351,12 @@ void node_witness(const struct node *n, struct leader_history *c)
     leader_history_find_names(c, &n->hosts.table);
 }
 
-void node_claim_told(struct node *n)
+void node_claim_issued(struct node *n)
 {
-    uint32_t remaining = raft_claim_to_tell(n->raft, n->now);
+    uint32_t remaining = raft_claim_to_issue(n->raft, n->now);
 
     if (remaining) {
-        raft_claim_told(n->raft, n->now + remaining);
+        raft_claim_issued(n->raft, n->now + remaining);
     }
 }
 

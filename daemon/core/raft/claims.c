@@ -15,7 +15,7 @@ uint32_t raft_claim_remaining(const struct raft *r, mono_ms now)
     return may_claim ? raft_lease_remaining(r, now) : 0;
 }
 
-uint32_t raft_claim_to_tell(const struct raft *r, mono_ms now)
+uint32_t raft_claim_to_issue(const struct raft *r, mono_ms now)
 {
     const uint32_t whole = raft_claim_remaining(r, now);
     const mono_ms end = r->transfer.phase != TRANSFER_NONE ? r->transfer.claims_end : 0;
@@ -23,9 +23,9 @@ uint32_t raft_claim_to_tell(const struct raft *r, mono_ms now)
     return end ? (uint32_t)min_u64(whole, end - mono_earlier(now, end)) : whole;
 }
 
-void raft_claim_told(struct raft *r, mono_ms until)
+void raft_claim_issued(struct raft *r, mono_ms until)
 {
-    r->claim_told = mono_later(r->claim_told, until);
+    r->claim_issued_until = mono_later(r->claim_issued_until, until);
 }
 
 void raft_claim_held(struct raft *r, mono_ms until)
@@ -42,7 +42,7 @@ void raft_claim_held(struct raft *r, mono_ms until)
  * added. */
 static uint32_t claims_left(const struct raft *r)
 {
-    mono_ms youngest = mono_later(r->claim_told, r->claim_held);
+    mono_ms youngest = mono_later(r->claim_issued_until, r->claim_held);
     mono_ms ours = (left_until(r, youngest) * 10 + 7) / 8;
     mono_ms handed = left_until(r, claims_after(r));
     mono_ms longest = max_u64(ours, handed);
@@ -52,7 +52,7 @@ static uint32_t claims_left(const struct raft *r)
 
 uint32_t claims_live(const struct raft *r)
 {
-    mono_ms ours = mono_later(r->claim_told, r->claim_held);
+    mono_ms ours = mono_later(r->claim_issued_until, r->claim_held);
 
     return (uint32_t)left_until(r, mono_later(ours, claims_after(r)));
 }

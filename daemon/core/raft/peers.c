@@ -70,7 +70,7 @@ void peers_drop_removed(struct raft *r)
 {
     for (uint32_t i = r->peers_count; i > 0; i--) {
         struct progress *p = &r->peers[i - 1];
-        bool knows = p->leaving_told && p->ack_seq >= p->leaving_told;
+        bool knows = p->removal_sent_seq && p->ack_seq >= p->removal_sent_seq;
         if (p->leaving && (knows || r->now >= p->leaving_until)) {
             peer_drop(r, p);
         }

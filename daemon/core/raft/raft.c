@@ -98,7 +98,7 @@ void raft_start(struct raft *r, mono_ms now)
     if (was_always_alone(r)) {
         r->election_deadline = now; /* a single voter waits for no other node */
         /* A successor has to wait for the claims that this node made before the restart. */
-        raft_claim_told(r, now + (mono_ms)r->loyal_ms * 8 / 10);
+        raft_claim_issued(r, now + (mono_ms)r->loyal_ms * 8 / 10);
     }
     raft_index base = r->log.base.index;
     raft_set_commit(r, max_u64(r->applied_before, base));

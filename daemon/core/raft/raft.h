@@ -405,12 +405,12 @@ uint32_t raft_read_lease_remaining(const struct raft *r, mono_ms now);
 uint32_t raft_claim_remaining(const struct raft *r, mono_ms now);
 /* Works like raft_claim_remaining(), for a client that does not report when it stops acting as
  * leader. During a handover the result may be shorter. */
-uint32_t raft_claim_to_tell(const struct raft *r, mono_ms now);
+uint32_t raft_claim_to_issue(const struct raft *r, mono_ms now);
 
 /* Records that a client was promised that this node leads until `until`. After a handover, the new
  * leader waits for that time. */
-void raft_claim_told(struct raft *r, mono_ms until);
-/* Works like raft_claim_told(), for a client that reports when it stops acting as leader. When all
+void raft_claim_issued(struct raft *r, mono_ms until);
+/* Works like raft_claim_issued(), for a client that reports when it stops acting as leader. When all
  * such clients have stopped, the caller sends RAFT_EV_CLAIMS_RELEASED, before or after
  * TimeoutNow. */
 void raft_claim_held(struct raft *r, mono_ms until);

@@ -49,11 +49,11 @@ void replication_commit(struct raft *r)
 
 /* ---- Sending ---- */
 
-static void commit_told(const struct raft *r, struct progress *p, raft_index commit)
+static void record_commit_sent(const struct raft *r, struct progress *p, raft_index commit)
 {
     p->commit_sent = commit;
-    if (p->leaving && p->leaving_told == 0 && p->match >= p->leaving && commit >= p->leaving) {
-        p->leaving_told = r->seq;
+    if (p->leaving && p->removal_sent_seq == 0 && p->match >= p->leaving && commit >= p->leaving) {
+        p->removal_sent_seq = r->seq;
     }
 }
 
@@ -69,7 +69,7 @@ static struct raft_msg *append_message(struct raft *r, struct progress *p, raft_
     m->chain = rlog_chain(&r->log, prev);
     m->commit = r->commit;
     m->hint = r->saved;
-    commit_told(r, p, r->commit);
+    record_commit_sent(r, p, r->commit);
     return m;
 }
 
@@ -81,7 +81,7 @@ static void send_heartbeat(struct raft *r, struct progress *p)
     struct raft_msg *m = append_message(r, p, prev);
 
     m->commit = min_u64(r->commit, prev);
-    commit_told(r, p, m->commit);
+    record_commit_sent(r, p, m->commit);
     p->commit_urgent = p->commit_urgent && m->commit < r->commit;
     effects_send(r, false);
 }
@@ -238,7 +238,7 @@ void replication_on_reply(struct raft *r, const struct raft_msg *m)
         return;
     }
     if (m->reject) {
-        p->leaving_told = 0; /* the follower did not accept the message about its removal */
+        p->removal_sent_seq = 0; /* the follower did not accept the message about its removal */
         on_rejected(r, p, m);
     } else if (progress_acked(p, m->index, r->config.inflight_msgs_max, r->now)) {
         mono_ms sent = mono_later(m->stamp, r->leader_since);

@@ -124,10 +124,10 @@ static void wait_until(struct raft *r, mono_ms end)
 
 static void begin_wait(struct raft *r, uint32_t timeout_ms)
 {
-    const mono_ms left = timeout_ms ? left_until(r, r->claim_told) : 0;
+    const mono_ms left = timeout_ms ? left_until(r, r->claim_issued_until) : 0;
 
     enter(r, TRANSFER_WAIT);
-    r->transfer.claims_end = left ? r->claim_told : 0;
+    r->transfer.claims_end = left ? r->claim_issued_until : 0;
     wait_until(r, r->now + left - min_u64(left, TRANSFER_LEAD_MS));
 }
 
@@ -150,9 +150,9 @@ static void limit_waits(struct raft *r, const struct raft_transfer *request)
  * ones. */
 static mono_ms resume_claims(struct raft *r, mono_ms end)
 {
-    const mono_ms run_out = r->claim_told - min_u64(r->claim_told, TRANSFER_LEAD_MS);
+    const mono_ms run_out = r->claim_issued_until - min_u64(r->claim_issued_until, TRANSFER_LEAD_MS);
 
-    r->transfer.claims_end = mono_later(end, r->claim_told);
+    r->transfer.claims_end = mono_later(end, r->claim_issued_until);
     return mono_later(end, mono_earlier(run_out, r->transfer.stop_by));
 }
 

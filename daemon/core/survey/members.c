@@ -100,7 +100,7 @@ void members_facts(const struct look *l, struct health_member *members, struct h
 {
     const struct node_health *now = l->members;
     const struct node_public *p = &l->public;
-    const bool untold = p->leader && now->by == 0; /* the leader's report is missing */
+    const bool lacks_report = p->leader && now->by == 0; /* the leader's report is missing */
     /* A long time without a leader ends only when something is known of the services again. */
     const bool is_unled =
         l->list->is_partial && outage_unled_ms(l) >= problem_table[PROBLEM_NO_QUORUM].delay_ms;
@@ -122,7 +122,7 @@ void members_facts(const struct look *l, struct health_member *members, struct h
                                  .moves = leadership_moves(l) && !is_unled,
                                  .voters = now->voters,
                                  .need = now->need,
-                                 .reachable = untold ? HEALTH_UNKNOWN : now->tally.reachable,
+                                 .reachable = lacks_report ? HEALTH_UNKNOWN : now->tally.reachable,
                                  .unable = now->tally.reachable - now->tally.able,
                                  .low = now->tally.able - now->tally.sound,
                                  .unlinked = l->out->unlinked,
@@ -132,7 +132,7 @@ void members_facts(const struct look *l, struct health_member *members, struct h
                                  .free_bytes = l->in->free_bytes,
                                  .reserve_bytes = l->in->reserve_bytes,
                                  .members = members,
-                                 .members_count = untold ? 0 : now->count};
+                                 .members_count = lacks_report ? 0 : now->count};
     for (uint32_t i = 0; i < out->members_count; i++) {
         const struct node_member_health *m = &now->members[i];
 
@@ -158,17 +158,17 @@ static void find_differences(const struct look *l)
 
     for (uint32_t i = 0; i < l->members->count; i++) {
         const raft_id id = l->members->members[i].id;
-        const struct node_settings told = node_member_settings(l->node, id);
+        const struct node_settings reported = node_member_settings(l->node, id);
 
         members[i] = (struct health_settings){id,
                                               node_member_name(l->node, id),
-                                              {[HEALTH_ELECTION_TIMEOUT] = told.election_timeout_ms,
-                                               [HEALTH_HEARTBEAT] = told.heartbeat_ms,
-                                               [HEALTH_STATE_MAX] = told.state_max_bytes,
-                                               [HEALTH_USERS] = told.users,
-                                               [HEALTH_APPLICATIONS] = told.applications,
-                                               [HEALTH_LOCKS] = told.locks,
-                                               [HEALTH_REPLACE_AFTER] = told.replace_after_ms},
+                                              {[HEALTH_ELECTION_TIMEOUT] = reported.election_timeout_ms,
+                                               [HEALTH_HEARTBEAT] = reported.heartbeat_ms,
+                                               [HEALTH_STATE_MAX] = reported.state_max_bytes,
+                                               [HEALTH_USERS] = reported.users,
+                                               [HEALTH_APPLICATIONS] = reported.applications,
+                                               [HEALTH_LOCKS] = reported.locks,
+                                               [HEALTH_REPLACE_AFTER] = reported.replace_after_ms},
                                               node_has_namesake(l->node, id)};
     }
     for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {

@@ -141,11 +141,11 @@ static void end(void *exchange, const void *answer, const struct call_error *err
     struct exchange *x = exchange;
 
     if (error) {
-        struct call_error told = *error;
+        struct call_error reported = *error;
 
-        told.code = x->call && call_lacks_level(x->call) ? -RD_ENOT_READY : told.code;
-        exchange_count(x->shared->stats, &told);
-        put_error(x, &told);
+        reported.code = x->call && call_lacks_level(x->call) ? -RD_ENOT_READY : reported.code;
+        exchange_count(x->shared->stats, &reported);
+        put_error(x, &reported);
     } else if (text) {
         put_etag(x);
         buf_put(x->body, text->data, text->size);

@@ -145,7 +145,7 @@ void monitor_watchers_stream(struct monitor *m, struct monitor_call *call, bool 
     }
 }
 
-static void streams_tell(struct monitor *m, bool is_ndjson)
+static void streams_send_state(struct monitor *m, bool is_ndjson)
 {
     struct monitor_call *call;
     bool is_made = false;
@@ -199,7 +199,7 @@ static void put_overview(struct monitor *m, bool is_ndjson)
     buf_put_str(&m->body, is_ndjson ? "\n" : "\n\n");
 }
 
-static void viewers_told(struct monitor *m)
+static void viewers_record_sent(struct monitor *m)
 {
     m->viewers.mark = m->ops.overview_mark(m->ops.server);
     m->viewers.overview_at = m->now + MONITOR_VIEW_MS;
@@ -216,7 +216,7 @@ void monitor_watchers_view(struct monitor *m, struct monitor_call *call)
     put_overview(m, call->is_ndjson);
     http_stream_put(call->request, &m->body);
     if (m->viewers.count++ == 0) {
-        viewers_told(m);
+        viewers_record_sent(m);
     }
 }
 
@@ -257,7 +257,7 @@ static void viewers_turn(struct monitor *m)
     }
     if (m->now >= m->viewers.overview_at) {
         viewers_send(m, put_overview);
-        viewers_told(m);
+        viewers_record_sent(m);
     } else if (m->now >= m->viewers.beat_at) {
         viewers_send(m, put_beat);
         m->viewers.beat_at = m->now + MONITOR_VIEW_BEAT_MS;
@@ -303,8 +303,8 @@ void monitor_watchers_turn(struct monitor *m)
     }
     m->ops.state(m->ops.server, &m->state);
     waiting_turn(m);
-    streams_tell(m, false);
-    streams_tell(m, true);
+    streams_send_state(m, false);
+    streams_send_state(m, true);
     if (m->now >= m->beat_at) {
         streams_beat(m);
     }

@@ -171,9 +171,9 @@
     ROW_TEXT_OR_NULL("disk", m->disk, "The state of its disk: `ok`, `low`, `slow` or `stalled`.") \
     ROW_TEXT_OR_NULL("ability", m->answers != REPORT_NOT_KNOWN ? ability_names[m->ability] : NULL, "Whether it can store a write. It can if this is `sound` or `low`, and not if it is `behind`, `needs_snapshot`, `stalled` or `silent`.") \
     ROW_CUSTOM("cannot_reach", F_INTEGER | F_LIST, put_ids, m->cannot_reach, "The ids of the members to which it has had no link for 2 s, although both are known to run.") \
-    ROW_BOOL_IF("drained", m->host.is_told, m->host.is_drained, "True from `raftctl drain` or `maintain` until its end. Null if the member has not reported it.") \
-    ROW_BOOL_IF("exec", m->host.is_told, m->host.has_exec, "True if a `raftctl exec` waits or runs there. Null if the member has not reported it.") \
-    ROW_U64_IF("applications", m->host.is_told, peer_host_count(m->host, APPLICATION_RANKS), "The number of `raftctl exec` and announced sidecars there. Null if the member has not reported it.") \
+    ROW_BOOL_IF("drained", m->host.is_reported, m->host.is_drained, "True from `raftctl drain` or `maintain` until its end. Null if the member has not reported it.") \
+    ROW_BOOL_IF("exec", m->host.is_reported, m->host.has_exec, "True if a `raftctl exec` waits or runs there. Null if the member has not reported it.") \
+    ROW_U64_IF("applications", m->host.is_reported, peer_host_count(m->host, APPLICATION_RANKS), "The number of `raftctl exec` and announced sidecars there. Null if the member has not reported it.") \
     ROW_U64_IF("application_failed_ms", m->host.failures > 0, m->host.failed_ms_ago, "The time since one has failed there. Null after 10 minutes.") \
     ROW_U64_IF("priority", m->host.priority > 0, peer_host_priority(m->host), "Its `priority` from raftd.conf. Null if the member has not reported it.") \
     ROW_TEXT_OR_NULL("site", m->site, "Its `site` from raftd.conf, also while it is down. Null if it has none.") \

@@ -124,7 +124,7 @@ static int await_settled(struct wait *w, struct ctl_error *e)
     const uint64_t limit_ms = command_timeout(w->ctl, w->inv) +
                               (has_no_timeout ? 2 * answer_number(w->lock, "ttl_ms", 0) : 0);
     mono_ms deadline = ctl_deadline(limit_ms);
-    bool has_told = false;
+    bool has_printed = false;
 
     while (!is_done(w)) {
         if (is_failing(w->lock)) {
@@ -136,9 +136,9 @@ static int await_settled(struct wait *w, struct ctl_error *e)
         if (mono_now_ms() >= deadline || w->holders > HOLDERS_MAX) {
             return answer_says(w->lock, "settled") ? 0 : give_up(w, e);
         }
-        if (waited >= RETURN_MS && !has_told) {
+        if (waited >= RETURN_MS && !has_printed) {
             ctl_note(w->ctl, "waiting until %s", what_is_awaited(w->lock, &text));
-            has_told = true;
+            has_printed = true;
         }
         buf_done(&text);
         (void)wait_again(deadline, min_u64(1 + waited / 10, LOOK_MS_MAX));

@@ -106,16 +106,16 @@ static const char *what_is_awaited(const struct wait *w, struct buf *out)
 }
 
 /* Prints what the command is waiting for, if that differs from the last note, which is kept in
- * `told`. */
-static void note_wait(const struct wait *w, struct buf *told)
+ * `printed`. */
+static void note_wait(const struct wait *w, struct buf *printed)
 {
     struct buf text = BUF_INIT;
 
-    if (strcmp(what_is_awaited(w, &text), buf_str(told)) != 0) {
+    if (strcmp(what_is_awaited(w, &text), buf_str(printed)) != 0) {
         ctl_note(w->ctl, "waiting until %s", buf_str(&text));
     }
-    buf_done(told);
-    *told = text;
+    buf_done(printed);
+    *printed = text;
 }
 
 static int give_up(const struct wait *w, struct ctl_error *e)
@@ -138,7 +138,7 @@ static int give_up(const struct wait *w, struct ctl_error *e)
     return e->code;
 }
 
-static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
+static int keep_looking(struct wait *w, struct buf *printed, struct ctl_error *e)
 {
     uint64_t deadline = ctl_deadline(w->limit_ms);
 
@@ -154,7 +154,7 @@ static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
             return give_up(w, e);
         }
         if (waited >= PROGRESS_CALM_MS) {
-            note_wait(w, told);
+            note_wait(w, printed);
         }
         (void)wait_again(deadline, min_u64(1 + waited / 10, LOOK_MS_MAX));
     }
@@ -166,14 +166,14 @@ static int keep_looking(struct wait *w, struct buf *told, struct ctl_error *e)
  * wait. */
 static int await_next(struct wait *w, const struct invocation *inv, struct ctl_error *e)
 {
-    struct buf told = BUF_INIT;
+    struct buf printed = BUF_INIT;
 
     w->limit_ms = command_timeout(w->ctl, inv) +
                   (inv->set[OPT_TIMEOUT] ? 0 : 2 * answer_number(w->previous, "ttl_ms", 0));
     w->answers_extend_limit = w->chosen && !inv->set[OPT_TIMEOUT];
     w->now = json_deep_copy(w->previous);
-    int code = keep_looking(w, &told, e);
-    buf_done(&told);
+    int code = keep_looking(w, &printed, e);
+    buf_done(&printed);
     return code;
 }
 

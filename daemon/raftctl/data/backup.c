@@ -15,7 +15,7 @@
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/series.h"
 
-enum { CALM_MS = 2000, TELL_EVERY_MS = 500 };
+enum { CALM_MS = 2000, BACKUP_PROGRESS_EVERY_MS = 500 };
 enum {
     NOTE_WAIT_MS = 2000, /* a raftd that hangs must not delay the backup's own error for long */
     SERIES_MS = 15 * 60 * 1000, /* without a result by then, raftd counts the backup as failed */
@@ -27,20 +27,20 @@ struct taking {
     struct backup_writer file;
     struct backup backup; /* set when the file is verified */
     uint64_t request;
-    uint64_t tell_at; /* when to show progress; UINT64_MAX: never */
-    bool told;
+    uint64_t progress_at; /* when to show progress; UINT64_MAX: never */
+    bool has_shown_progress;
     bool is_unconfirmed; /* no leader has confirmed that the backup has all writes */
 };
 
 /* ---- Progress ---- */
 
-static void tell(struct taking *t)
+static void show_progress(struct taking *t)
 {
     uint64_t now = mono_now_ms();
 
-    if (now >= t->tell_at) {
-        t->tell_at = now + TELL_EVERY_MS;
-        t->told = true;
+    if (now >= t->progress_at) {
+        t->progress_at = now + BACKUP_PROGRESS_EVERY_MS;
+        t->has_shown_progress = true;
         (void)fprintf(stderr, "\r\033[Kbackup: %" PRIu64 " KiB ...", t->file.bytes / 1024);
     }
 }
@@ -81,12 +81,12 @@ static int receive(struct taking *t, uint64_t deadline, struct admin_reply *repl
                    struct ctl_error *e)
 {
     for (;;) {
-        uint64_t due = mono_earlier(t->tell_at, deadline);
+        uint64_t due = mono_earlier(t->progress_at, deadline);
         int code = client_receive(t->ctl->client, due, reply, e);
         if (code != -RD_ETIMEOUT || mono_now_ms() >= deadline) {
             return code;
         }
-        tell(t);
+        show_progress(t);
     }
 }
 
@@ -105,7 +105,7 @@ static int take_pieces(struct taking *t, struct ctl_error *e)
            (code = receive(t, ctl_deadline(timeout_ms + CTL_GRACE_MS), &reply, e)) == 0) {
         code = take_reply(t, &reply, e);
         admin_reply_done(&reply);
-        tell(t);
+        show_progress(t);
     }
     return code < 0 ? code : 0;
 }
@@ -116,9 +116,9 @@ static int take(struct taking *t, const char *path, struct ctl_error *e)
 {
     int code = backup_create(&t->file, path, e);
 
-    t->tell_at = !t->ctl->quiet && isatty(STDERR_FILENO) ? mono_now_ms() + CALM_MS : UINT64_MAX;
+    t->progress_at = !t->ctl->quiet && isatty(STDERR_FILENO) ? mono_now_ms() + CALM_MS : UINT64_MAX;
     code = code ? code : take_pieces(t, e);
-    (void)fputs(t->told ? "\r\033[K" : "", stderr);
+    (void)fputs(t->has_shown_progress ? "\r\033[K" : "", stderr);
     return code ? code : backup_verify(&t->file, &t->backup, e);
 }
 

@@ -39,19 +39,19 @@ struct follow {
 
 /* ---- States ---- */
 
-bool follow_differs(const json_t *told, const json_t *state)
+bool follow_differs(const json_t *reported, const json_t *state)
 {
     static const char *const counts[] = {"state", "is_leader", "leader",       "fence",
                                          "term",  "value",     "value_base64", "member"};
 
-    for (size_t i = 0; told && i < sizeof counts / sizeof counts[0]; i++) {
-        const json_t *a = json_object_get(told, counts[i]);
+    for (size_t i = 0; reported && i < sizeof counts / sizeof counts[0]; i++) {
+        const json_t *a = json_object_get(reported, counts[i]);
         const json_t *b = json_object_get(state, counts[i]);
         if (a != b && !json_equal(a, b)) {
             return true;
         }
     }
-    return !told;
+    return !reported;
 }
 
 json_t *follow_unreachable(const json_t *last, const char *reason)

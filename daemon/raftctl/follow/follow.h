@@ -7,9 +7,9 @@
 
 run_fn follow_run;
 
-/* Returns true if two states differ in a field that hooks get, or if `told`, the state that the
+/* Returns true if two states differ in a field that hooks get, or if `reported`, the state that the
  * hooks got last, is NULL. Times and reasons, which change all the time, are not compared. */
-bool follow_differs(const json_t *told, const json_t *state);
+bool follow_differs(const json_t *reported, const json_t *state);
 
 /* Returns the state that hooks get while raftd does not answer. `last` is the previous state, or
  * NULL. The caller owns the result. */

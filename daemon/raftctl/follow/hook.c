@@ -12,42 +12,42 @@
 
 /* ---- The hook's environment ---- */
 
-enum told_kind { TOLD_EVENT, TOLD_TEXT, TOLD_YES, TOLD_NUMBER };
+enum variable_kind { VARIABLE_EVENT, VARIABLE_TEXT, VARIABLE_BOOL, VARIABLE_NUMBER };
 
-static const struct told {
+static const struct hook_variable {
     const char *name; /* of the variable, with its = */
-    enum told_kind kind;
+    enum variable_kind kind;
     bool of_leader; /* the field is in the state's object `leader` */
     const char *key;
-} told[] = {
-    {"RAFTD_EVENT=", TOLD_EVENT, false, ""},
-    {"RAFTD_STATE=", TOLD_TEXT, false, "state"},
-    {"RAFTD_IS_LEADER=", TOLD_YES, false, "is_leader"},
-    {"RAFTD_LEADER_ID=", TOLD_NUMBER, true, "id"},
-    {"RAFTD_LEADER_ADDRESS=", TOLD_TEXT, true, "address"},
-    {"RAFTD_LEADER_URI=", TOLD_TEXT, true, "uri"},
-    {"RAFTD_TERM=", TOLD_NUMBER, false, "term"},
-    {"RAFTD_FENCE=", TOLD_NUMBER, false, "fence"},
-    {"RAFTD_LOCK=", TOLD_TEXT, false, "lock"},
-    {"RAFTD_VALUE=", TOLD_TEXT, false, "value"},
-    {"RAFTD_MEMBER=", TOLD_NUMBER, false, "member"},
-    {"RAFTD_MEMBER_NAME=", TOLD_TEXT, false, "member_name"},
+} hook_variables[] = {
+    {"RAFTD_EVENT=", VARIABLE_EVENT, false, ""},
+    {"RAFTD_STATE=", VARIABLE_TEXT, false, "state"},
+    {"RAFTD_IS_LEADER=", VARIABLE_BOOL, false, "is_leader"},
+    {"RAFTD_LEADER_ID=", VARIABLE_NUMBER, true, "id"},
+    {"RAFTD_LEADER_ADDRESS=", VARIABLE_TEXT, true, "address"},
+    {"RAFTD_LEADER_URI=", VARIABLE_TEXT, true, "uri"},
+    {"RAFTD_TERM=", VARIABLE_NUMBER, false, "term"},
+    {"RAFTD_FENCE=", VARIABLE_NUMBER, false, "fence"},
+    {"RAFTD_LOCK=", VARIABLE_TEXT, false, "lock"},
+    {"RAFTD_VALUE=", VARIABLE_TEXT, false, "value"},
+    {"RAFTD_MEMBER=", VARIABLE_NUMBER, false, "member"},
+    {"RAFTD_MEMBER_NAME=", VARIABLE_TEXT, false, "member_name"},
 };
 
 /* the last 4 rows are for locks */
-enum { TOLD_COUNT = sizeof told / sizeof told[0], TOLD_OF_LOCK = 4 };
+enum { VARIABLE_COUNT = sizeof hook_variables / sizeof hook_variables[0], LOCK_VARIABLES = 4 };
 
-static void put_told(struct buf *out, const struct told *t, const char *event, const json_t *state)
+static void put_variable(struct buf *out, const struct hook_variable *t, const char *event, const json_t *state)
 {
     const json_t *object = t->of_leader ? json_object_get(state, "leader") : state;
     const json_t *field = json_object_get(object, t->key);
 
     buf_put_str(out, t->name);
-    if (t->kind == TOLD_EVENT) {
+    if (t->kind == VARIABLE_EVENT) {
         buf_put_str(out, event);
-    } else if (t->kind == TOLD_TEXT) {
+    } else if (t->kind == VARIABLE_TEXT) {
         (void)answer_bytes(object, t->key, out); /* the variable ends at a zero byte */
-    } else if (t->kind == TOLD_YES) {
+    } else if (t->kind == VARIABLE_BOOL) {
         buf_put_str(out, json_is_true(field) ? "1" : "0");
     } else if (json_is_integer(field)) {
         buf_printf(out, "%" JSON_INTEGER_FORMAT, json_integer_value(field));
@@ -55,10 +55,10 @@ static void put_told(struct buf *out, const struct told *t, const char *event, c
     buf_put_u8(out, 0);
 }
 
-static bool is_told(const char *variable, int told_count)
+static bool is_hook_variable(const char *variable, int variables_count)
 {
-    for (int i = 0; i < told_count; i++) {
-        if (strncmp(variable, told[i].name, strlen(told[i].name)) == 0) {
+    for (int i = 0; i < variables_count; i++) {
+        if (strncmp(variable, hook_variables[i].name, strlen(hook_variables[i].name)) == 0) {
             return true;
         }
     }
@@ -68,23 +68,23 @@ static bool is_told(const char *variable, int told_count)
 /* Returns a copy of raftctl's environment in which the RAFTD_... variables describe `state`. The
  * caller frees the array, which points into `variables`. */
 static char **environment_new(const char *event, const json_t *state,
-                              struct buf variables[TOLD_COUNT])
+                              struct buf variables[VARIABLE_COUNT])
 {
-    int told_count = lock_state_is(state) ? TOLD_COUNT : TOLD_COUNT - TOLD_OF_LOCK;
+    int variables_count = lock_state_is(state) ? VARIABLE_COUNT : VARIABLE_COUNT - LOCK_VARIABLES;
     size_t count = 0;
     size_t used = 0;
 
     while (environ[count]) {
         count++;
     }
-    char **made = mem_zalloc((count + TOLD_COUNT + 1) * sizeof *made);
+    char **made = mem_zalloc((count + VARIABLE_COUNT + 1) * sizeof *made);
     for (size_t i = 0; i < count; i++) {
-        if (!is_told(environ[i], told_count)) {
+        if (!is_hook_variable(environ[i], variables_count)) {
             made[used++] = environ[i];
         }
     }
-    for (int i = 0; i < told_count; i++) {
-        put_told(&variables[i], &told[i], event, state);
+    for (int i = 0; i < variables_count; i++) {
+        put_variable(&variables[i], &hook_variables[i], event, state);
         made[used++] = (char *)variables[i].data;
     }
     return made;
@@ -97,7 +97,7 @@ static char **environment_new(const char *event, const json_t *state,
 void hook_start(struct runner *hook, const char *path, const char *event, const json_t *state,
                 uint64_t timeout_ms)
 {
-    struct buf variables[TOLD_COUNT] = {0}, input = BUF_INIT, program = BUF_INIT;
+    struct buf variables[VARIABLE_COUNT] = {0}, input = BUF_INIT, program = BUF_INIT;
     char **environment = environment_new(event, state, variables);
 
     ctl_put_json(state, &input);
@@ -116,7 +116,7 @@ void hook_start(struct runner *hook, const char *path, const char *event, const 
         .spares_group = true};
     runner_start(hook, &task);
     mem_free(environment);
-    for (size_t i = 0; i < TOLD_COUNT; i++) {
+    for (size_t i = 0; i < VARIABLE_COUNT; i++) {
         buf_done(&variables[i]);
     }
     buf_done(&input);

@@ -59,14 +59,14 @@ static int take_reply(struct stream *s, const struct admin_reply *reply, json_t 
         s->is_refused = s->lock && (reply->code == -RD_EINVALID || reply->code == -RD_EPERMISSION);
         return command_refused(command_find(s->ctl->commands, "watch"), reply, e);
     }
-    json_t *told = client_json(reply);
-    if (json_is_object(told)) {
+    json_t *received = client_json(reply);
+    if (json_is_object(received)) {
         json_decref(*state);
-        *state = told;
+        *state = received;
         s->live = true;
         s->retry.last_ms = 0;
     } else {
-        json_decref(told);
+        json_decref(received);
     }
     return reply->more ? 0
                        : ctl_fail(e, -RD_EDAEMON, "raftd at %s ended the stream: it is stopping",

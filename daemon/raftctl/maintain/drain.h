@@ -31,7 +31,7 @@ struct drain_row { /* a lock that the member has held or waited for */
     uint64_t recalled; /* fencing token of the last holder that was asked to give the lock back */
     bool is_shown;     /* before the member is drained, only the locks that cannot move are shown */
     bool has_left;     /* the member has released the lock, and any SIGKILL has been reported */
-    bool is_told;      /* the caller has printed `message`; a new message clears it */
+    bool is_reported;      /* the caller has printed `message`; a new message clears it */
 };
 
 struct drain { /* set the first three fields, and zero the others */
@@ -42,7 +42,7 @@ struct drain { /* set the first three fields, and zero the others */
     uint32_t leader; /* only `maintain` sets it; 0: none is known */
     bool is_set;     /* the member is drained. Until then, a poll only checks the locks */
     mono_ms noticed_at;
-    bool has_told_of_check; /* a slow check has been reported */
+    bool has_reported_slow_check; /* a slow check has been reported */
     bool is_checked;        /* a standing check applies to this host */
 
     struct locks_view list;

@@ -184,9 +184,9 @@ static bool passes(struct drain *d, const char *const *argv, struct buf *why, bo
 
     runner_start(&r, &task);
     while (!runner_step(&r) && !interruption_signal()) {
-        if (mono_now_ms() >= slow_at && !d->has_told_of_check) {
+        if (mono_now_ms() >= slow_at && !d->has_reported_slow_check) {
             ctl_note(d->ctl, "waiting: %s has not ended yet", buf_str(why));
-            d->has_told_of_check = true;
+            d->has_reported_slow_check = true;
         }
         runner_wait(&r, NULL, 0, ctl_deadline(POLL_MS));
     }

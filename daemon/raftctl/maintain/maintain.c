@@ -38,7 +38,7 @@ struct run {
     mono_ms late_at, began_at, remind_at;
     mono_ms checked_at; /* for `is_check_old` */
     uint32_t back_off_ms;
-    struct buf reason, told; /* of this wait; of the last printed one, without times */
+    struct buf reason, last_gist; /* of this wait; of the last printed one, without times */
     int status;              /* exit status of the last program */
     struct ctl_error *e;     /* code 0: no permanent error so far */
 };
@@ -52,7 +52,7 @@ static void pause_for(const struct run *r, uint64_t ms)
 }
 
 /* Prints the reason for waiting, unless only its times have changed and no reminder is due. */
-static void tell_reason(struct run *r)
+static void report_reason(struct run *r)
 {
     struct buf gist = BUF_INIT;
 
@@ -62,12 +62,12 @@ static void tell_reason(struct run *r)
             c += strspn(c + 1, "0123456789.dhms");
         }
     }
-    if (strcmp(buf_str(&gist), buf_str(&r->told)) != 0 || mono_now_ms() >= r->remind_at) {
+    if (strcmp(buf_str(&gist), buf_str(&r->last_gist)) != 0 || mono_now_ms() >= r->remind_at) {
         ctl_note(r->ctl, "waiting: %s", buf_str(&r->reason));
         r->remind_at = ctl_deadline(REMIND_MS);
     }
-    buf_done(&r->told);
-    r->told = gist;
+    buf_done(&r->last_gist);
+    r->last_gist = gist;
 }
 
 static bool is_for_good(int code)
@@ -332,7 +332,7 @@ static bool check(struct run *r)
         return true;
     }
     if (!interruption_signal()) {
-        tell_reason(r);
+        report_reason(r);
         pause_for(r, SLOW_MS);
     }
     return false;
@@ -663,7 +663,7 @@ static int carry_out(struct run *r)
             act->reason(&r->look, &r->reason);
         }
         if (act->pause_ms && r->reason.size && r->m.last == before.last) {
-            tell_reason(r);
+            report_reason(r);
         }
         r->facts.succeeded = !act->change || act->change(r);
         pause_for(r, act->pause_ms);
@@ -785,7 +785,7 @@ int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
     look_done(&r.look);
     json_decref(r.record);
     buf_done(&r.reason);
-    buf_done(&r.told);
+    buf_done(&r.last_gist);
     interruption_catch(false);
     if (interruption_signal() && code < 0) {
         (void)ctl_report(ctl, "maintain", e);

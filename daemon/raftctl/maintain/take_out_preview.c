@@ -134,7 +134,7 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
 
     assume_promotion(t);
     take_out_warn_of_authority(t);
-    take_out_tell(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
+    take_out_report(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
     take_out_warn_of_last_copies(t);
     take_out_warn_of_sites(t);
     *obstacles = obstacles_of_quorum(t) | obstacle_of_outage(t) |

@@ -60,12 +60,12 @@ static bool is_trouble(const struct drain_row *row)
     return drain_meanings[row->state].status && !drain_row_is_awaited(row);
 }
 
-static void tell_lock(struct take_out *t, struct drain_row *row)
+static void report_lock(struct take_out *t, struct drain_row *row)
 {
-    if (!row->is_shown || row->is_told) {
+    if (!row->is_shown || row->is_reported) {
         return;
     }
-    row->is_told = true;
+    row->is_reported = true;
     (void)json_object_set_new(t->locks, row->label, drain_row_json(row));
     if (is_trouble(row)) {
         warn(t, json_sprintf("%s: %s", row->label, row->message));
@@ -75,18 +75,18 @@ static void tell_lock(struct take_out *t, struct drain_row *row)
     }
 }
 
-void take_out_tell_locks(struct take_out *t)
+void take_out_report_locks(struct take_out *t)
 {
     DRAIN_FOREACH (row, t->drain) {
-        tell_lock(t, row);
+        report_lock(t, row);
     }
 }
 
-void take_out_tell_leftovers(struct take_out *t)
+void take_out_report_leftovers(struct take_out *t)
 {
     DRAIN_FOREACH (row, t->drain) {
         if (is_trouble(row) && !json_object_get(t->locks, row->label)) {
-            tell_lock(t, row);
+            report_lock(t, row);
         }
     }
 }
@@ -258,7 +258,7 @@ static void refuse(struct take_out *t, const struct refusal *refusal)
 
 /* ---- Notices ---- */
 
-static void tell_wait(struct take_out *t)
+static void report_wait(struct take_out *t)
 {
     ctl_note(t->drain->ctl, "waiting for standbys on the new member ...");
 }
@@ -292,9 +292,9 @@ static void warn_of_unlisted(struct take_out *t)
          json_sprintf("cannot move the locks of %s first: %s", leaver(t).text, t->error.message));
 }
 
-static void tell_plan(struct take_out *t)
+static void report_plan(struct take_out *t)
 {
-    take_out_tell_locks(t);
+    take_out_report_locks(t);
     take_out_warn_of_last_copies(t);
     if (t->machine.newcomer) { /* the newcomer votes now */
         take_out_warn_of_applications(t);
@@ -313,14 +313,14 @@ static void warn_of_unfinished(struct take_out *t)
     }
 }
 
-void take_out_tell(struct take_out *t, uint32_t notices)
+void take_out_report(struct take_out *t, uint32_t notices)
 {
     static void (*const tellers[REMOVAL_NOTICES])(struct take_out *) = {
-        [REMOVAL_AWAITS_STANDBYS] = tell_wait,
+        [REMOVAL_AWAITS_STANDBYS] = report_wait,
         [REMOVAL_LOSES_TOLERANCE] = warn_of_tolerance,
         [REMOVAL_LACKS_LINK] = warn_of_links,
         [REMOVAL_UNLISTED] = warn_of_unlisted,
-        [REMOVAL_PLAN] = tell_plan,
+        [REMOVAL_PLAN] = report_plan,
         [REMOVAL_UNFINISHED] = warn_of_unfinished};
 
     for (enum removal_notice n = 0; n < REMOVAL_NOTICES; n++) {

@@ -1,7 +1,7 @@
 #include "raftctl/data/callers.h"
 #include "raftctl/setup/commands.h"
 
-#define TELLS_CHANGE "With --json, the field changed says whether anything was changed."
+#define REPORTS_CHANGE "With --json, the field changed says whether anything was changed."
 #define STOPS_IDLE "If an empty raftd runs here as a service, the command stops it first."
 
 const char init_details[] =
@@ -12,7 +12,7 @@ const char init_details[] =
     "Comments and your own settings stay. The RAFTD_ variables that the command uses are written "
     "to the file. If a setting contradicts the command, or if the host has "
     "a certificate or data already, nothing changes. If the command was interrupted, repeat it. "
-    "If the host is this node already, the command succeeds. " TELLS_CHANGE "\n\n"
+    "If the host is this node already, the command succeeds. " REPORTS_CHANGE "\n\n"
     "Only the caller can read the key of the CA. invite needs it and raftd does not, so you "
     "can keep it elsewhere. The CA is valid for 20 years.\n\n"
     "Unless root sets up /etc/raftd/raftd.conf, the data directory and the socket are put beside "
@@ -37,7 +37,7 @@ const char invite_details[] =
     "becomes a voter when it has caught up.\n\n"
     "The command needs the key of the CA, which is on the host that ran init. status shows "
     "an open invitation, and remove-server withdraws it. If you repeat the command, you get a new "
-    "invitation for the same member, also after the host has joined. " TELLS_CHANGE
+    "invitation for the same member, also after the host has joined. " REPORTS_CHANGE
     " The field silent says that this member does not answer, and learner that it gets no vote.\n\n"
     "--replace waits until the member OLD has been silent for 10s, or for 5m if it is in "
     "maintenance, and removes it. To invite a host again that has lost its data, give its own name "
@@ -64,7 +64,7 @@ const char join_details[] =
     "Nothing changes if the invitation is for another host, was used or withdrawn, or if this host "
     "has "
     "data of a cluster. If the command was interrupted, repeat it. If the host is this node "
-    "already, the command succeeds and changes nothing. " TELLS_CHANGE
+    "already, the command succeeds and changes nothing. " REPORTS_CHANGE
     " Until raftd has started, an invitation "
     "with other "
     "host names or CAs replaces the certificate and the key.\n\n"

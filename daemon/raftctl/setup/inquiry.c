@@ -191,15 +191,15 @@ static void await(const struct ctl *ctl, struct event_base *base, struct net *ne
                   const struct inquiry *q)
 {
     struct event *tick = event_new(base, -1, EV_PERSIST, on_tick, NULL);
-    bool has_told = false;
+    bool has_reported = false;
 
     rd_assert(tick && event_add(tick, MONO_TIMEVAL(TICK_MS)) == 0);
     for (mono_ms now = q->began; now < q->began + ctl->timeout_ms && !is_decided(q, now);
          now = mono_now_ms()) {
-        if (!has_told && now >= q->began + PROGRESS_MS) {
+        if (!has_reported && now >= q->began + PROGRESS_MS) {
             ctl_note(ctl, "waiting for an answer from %s%s ...", q->in->members[0].address,
                      q->in->members_count > 1 ? " or another member" : "");
-            has_told = true;
+            has_reported = true;
         }
         (void)event_base_loop(base, net_has_work(net) ? EVLOOP_NONBLOCK : EVLOOP_ONCE);
         net_turn(net);

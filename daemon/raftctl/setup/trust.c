@@ -75,7 +75,7 @@ int trust_check_renewed(struct ctl *ctl, const struct issuers *issuers, struct c
     if (code || !m) {
         return code;
     }
-    if (m->is_silent || !m->tells_tls) {
+    if (m->is_silent || !m->reports_tls) {
         return ctl_fail(e, -RD_ENOT_READY,
                         "%s %s, so it may have no certificate of this CA, and this node "
                         "would refuse it. Nothing was changed. %s, or add --force to join",

@@ -17,7 +17,7 @@ static bool is_outranked(const struct server *s, struct admin_call *call)
 
 /* Records that this client is being given the claim to lead in `p`, if there is one. An exec
  * becomes a holder, which can release its claim early. */
-static void tell_claim(struct server *s, struct admin_call *call, const struct node_public *p)
+static void record_claim(struct server *s, struct admin_call *call, const struct node_public *p)
 {
     mono_ms until = s->now + p->lease_remaining_ms;
 
@@ -58,7 +58,7 @@ static void answer_is_leader(struct server *s, struct slot *slot)
         now.is_leader = false;
         now.lease_remaining_ms = 0;
     }
-    tell_claim(s, slot->call, &now);
+    record_claim(s, slot->call, &now);
     report_is_leader(&s->json, &now);
     commands_reply(s, slot, &s->json);
 }
@@ -128,7 +128,7 @@ static void answer_hold(struct server *s, struct slot *slot)
         hold.is_stopping = true;
         hold.stop_limit = stop_limit(s, stop, slot->call);
     }
-    tell_claim(s, slot->call, &now);
+    record_claim(s, slot->call, &now);
     admin_call_application(slot->call)->has_claim = now.is_leader;
     admin_call_application(slot->call)->had_claim |= now.is_leader;
     hold.counts = node_application_counts(s->node, admin_call_application(slot->call));
@@ -341,7 +341,7 @@ static void send_view(struct server *s, const struct slot *slot)
         withhold_claim(&view, s->view.reason);
         put_watch(s, &view);
     }
-    tell_claim(s, slot->call, &view);
+    record_claim(s, slot->call, &view);
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
     if (is_duplicate || is_withheld) {
         put_watch(s, &s->view); /* for the next watcher */

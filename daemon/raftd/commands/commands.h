@@ -22,7 +22,7 @@ struct backup {        /* a backup that a client receives */
 struct slot_lock {     /* a request for the state of a lock */
     struct blob *name; /* owned; NULL for other kinds of requests */
     uint64_t read;     /* number of the first read that begins after the request */
-    uint64_t told;     /* mark_of() the last answer; 0 if none was sent */
+    uint64_t last_hash;     /* mark_of() the last answer; 0 if none was sent */
 };
 
 struct slot_change { /* a change of the membership or leader, and what was known at its start */

@@ -37,7 +37,7 @@ static void answer_more(struct server *s, struct slot *slot)
 
 /* Sends each client the state of its lock if it has changed, after a shared read has ended. A
  * request that arrived during the read needs the next read, unless this one has failed. */
-static void tell_all(void *server, void *client, const char *unconfirmed)
+static void send_lock_states(void *server, void *client, const char *unconfirmed)
 {
     struct server *s = server;
     struct server_lock_states *all = &s->lock_states;
@@ -52,8 +52,8 @@ static void tell_all(void *server, void *client, const char *unconfirmed)
         uint64_t mark = mark_of(s, slot, !unconfirmed);
         if (!unconfirmed && slot->lock.read > all->reads) {
             all->read_at = 0;
-        } else if (slot->lock.told != mark) {
-            slot->lock.told = mark;
+        } else if (slot->lock.last_hash != mark) {
+            slot->lock.last_hash = mark;
             commands_text_reset(&s->json);
             show_lock_state(s, slot->lock.name, unconfirmed, &s->json);
             slot->answer(s, slot);
@@ -75,7 +75,7 @@ static bool has_news(struct server *s)
     s->lock_states.search_at = s->now + s->lock_states.count / SEARCHED_PER_MS;
     s->lock_states.index = index;
     for (const struct slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
-        if (slot->lock.name && slot->lock.told != mark_of(s, slot, true)) {
+        if (slot->lock.name && slot->lock.last_hash != mark_of(s, slot, true)) {
             return true;
         }
     }
@@ -94,7 +94,7 @@ void commands_lock_states_turn(struct server *s)
     if (due != UINT64_MAX && (s->now >= due || has_news(s))) {
         s->lock_states.is_reading = true;
         s->lock_states.reads++;
-        shared_read_wait(&s->shared_read, tell_all, NULL);
+        shared_read_wait(&s->shared_read, send_lock_states, NULL);
     }
 }
 

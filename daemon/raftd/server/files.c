@@ -95,7 +95,7 @@ static const char *why_inconclusive(const struct server *s, const struct files_c
     return c->found.verdict == STORE_UNCHECKED ? c->found.text : NULL;
 }
 
-static void tell_node(struct server *s)
+static void report_findings(struct server *s)
 {
     const struct server_files *f = &s->files;
     const enum store_verdict verdict = server_files_verdict(s);
@@ -124,7 +124,7 @@ void server_files_check_batch(struct server *s)
     if (found->verdict == STORE_LOST) {
         s->files.look.found = *found;
         s->files.is_look_outdated = is_busy(&s->files.look);
-        tell_node(s);
+        report_findings(s);
     }
 }
 
@@ -233,7 +233,7 @@ void server_files_turn(struct server *s)
         }
         run_if_due(s, &f->scrub);
     }
-    tell_node(s);
+    report_findings(s);
 }
 
 /* Returns when the next file check or scrub step is due. A check that is late needs no turn of its

@@ -173,7 +173,7 @@ struct server {
     bool api_is_of_systemd;  /* systemd has passed the sockets of the [api] port */
     struct server_counts counts;
     struct tls_context *certs;     /* in force; a reload replaces it; NULL: no [tls] */
-    mono_ms certs_tell_at;         /* when to update the TLS status in the hello next */
+    mono_ms certs_report_at;         /* when to update the TLS status in the hello next */
     mono_ms trial_until;           /* until then, `check-config` continues the trial of net_try() */
     struct tls_context *api_certs; /* `certs` with [api] client_ca; NULL without [api] https */
     struct server_cert_files cert_files;

@@ -62,7 +62,7 @@ void show_lock_log_lines(struct server *s)
 {
     struct lock_history *h = node_lock_history(s->node);
 
-    lock_news_tell(&s->lock_history.news, h, s->now, log_change, s);
+    lock_news_log(&s->lock_history.news, h, s->now, log_change, s);
     uint64_t left_out = lock_news_left_out(&s->lock_history.news, h, s->now);
     if (left_out) {
         log_notice("raftd", "too many locks change to log each one",

@@ -36,7 +36,7 @@ void show_past_turn(struct server *s)
                                                            .self = s->config->node_id,
                                                            .now = s->now,
                                                            .wall_ms = mono_wall_ms(),
-                                                           .tell = log_problem});
+                                                           .on_change = log_problem});
     }
 }
 

@@ -335,7 +335,7 @@ static void view_maintenance(const struct server *s, struct report_status *out)
 void show_record_claim(struct server *s, const struct node_public *p)
 {
     if (p->is_leader) {
-        node_claim_told(s->node);
+        node_claim_issued(s->node);
     }
 }
 

@@ -96,15 +96,15 @@ static int take_off(struct address *a)
     return code;
 }
 
-static void tell_neighbours(struct address *a, uint64_t by)
+static void announce_address(struct address *a, uint64_t by)
 {
     bool is_router = a->cidr.family == AF_INET6 && host_ipv6_has(&a->link, "forwarding");
     int code = announce(a->announcer, &a->cidr, &a->link, is_router, by);
 
-    if (code && code != -ETIME && !a->told_unannounced) {
+    if (code && code != -ETIME && !a->has_warned_of_announcement) {
         ctl_warn("lock", "cannot announce %s on %s: %s. Clients may find it late",
                  cidr_text(&a->cidr).text, a->link.name, err_text(code));
-        a->told_unannounced = true;
+        a->has_warned_of_announcement = true;
     }
 }
 
@@ -153,7 +153,7 @@ static int put(struct address *a, uint64_t ends_at)
     }
     if (code == 0 && lifetime_put(&a->lifetime, is_new || a->down_since || a->is_moved, now)) {
         a->is_moved = false;
-        tell_neighbours(a, by);
+        announce_address(a, by);
     }
     return code;
 }
@@ -302,7 +302,7 @@ static void make_sure_it_is_gone(struct address *a, uint64_t now)
 
 /* Warns that the address had vanished and was added again, and schedules --notify. Other addresses
  * may be missing, too, so --notify waits until each has been refreshed. */
-static void tell_repair(struct address *a, struct resource_context *c)
+static void report_repair(struct address *a, struct resource_context *c)
 {
     ctl_warn("lock",
              "%s was gone from %s, and is added again. Routes that depended on it are lost%s",
@@ -324,7 +324,7 @@ static void turn(struct resource *r, struct resource_context *c)
         keep(a, &c->supervisor->tenure, mono_now_ms());
     }
     if (a->is_repaired) {
-        tell_repair(a, c);
+        report_repair(a, c);
     }
 }
 

@@ -31,7 +31,7 @@ struct address {
     bool was_put;     /* the address was put under this claim */
     bool is_repaired; /* the address was added again, which is not reported yet */
     bool is_moved; /* the interface's MAC or switch port may be new since the last announcement */
-    bool told_unannounced;
+    bool has_warned_of_announcement;
     uint64_t down_since; /* 0 while the link works */
     uint64_t retry_at;
     uint64_t waits_until; /* until when to wait for a killed holder's address to expire; or 0 */
@@ -49,7 +49,7 @@ struct addresses {
     int prober;
     uint64_t probe_at;          /* the end of a round of probes, during a back-off or on a holder */
     uint64_t watch_at, warn_at; /* when a holder may probe and warn next */
-    bool told_answered;
+    bool has_printed_other_host;
 };
 
 /* Initializes the lock's virtual IPs from the options, and checks this process's privileges, except

@@ -143,7 +143,7 @@ static void start(struct resource *r, struct resource_context *c)
 
     forget_answers(all);
     all->vacancy = vacancy_begin(t->has_waited, t->deadline.is_short, mono_now_ms());
-    all->told_answered = false;
+    all->has_printed_other_host = false;
     all->probe_at = all->warn_at = 0;
     all->watch_at = all->vacancy.began + VACANCY_MAX_LINGER_MS;
     for (const struct address *a = all->items; a < all->items + all->count; a++) {
@@ -164,12 +164,12 @@ static void vet(struct addresses *all, const struct resource_context *c)
     r->due = UINT64_MAX;
     if (a && step == VACANCY_TAKEN) {
         report_taken(all, a);
-    } else if (a && found.heard == HEARD_HOST && !all->told_answered) {
+    } else if (a && found.heard == HEARD_HOST && !all->has_printed_other_host) {
         ctl_note(c->ctl,
                  "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
                  speaker_of(a).text, cidr_text(&a->cidr).text,
                  human_duration_text(VACANCY_MAX_LINGER_MS).text);
-        all->told_answered = true;
+        all->has_printed_other_host = true;
     }
     if (step == VACANCY_PROBE) {
         begin_round(all);

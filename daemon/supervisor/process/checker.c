@@ -40,7 +40,7 @@ struct checker {
     int children;     /* a signalfd for SIGCHLD */
     bool has_message; /* raftctl has sent a pid since the last check began: see enum checker_mode */
     uint64_t move_began;     /* as in a report */
-    bool told;               /* a line on stderr says that the check does not pass */
+    bool has_printed_failure;               /* a line on stderr says that the check does not pass */
     struct outcome reported; /* the last result that a standby's checker has reported */
     struct retry retell;     /* when a different reason may be reported next */
     struct family family;
@@ -51,7 +51,7 @@ struct checker {
 
 /* ---- One check ---- */
 
-static void tell_of_leftovers(struct checker *c, const struct leftovers *found)
+static void warn_of_leftovers(struct checker *c, const struct leftovers *found)
 {
     static const char *const fates[LEFTOVER_FATES] = {
         [LEFTOVER_KEPT] = "which keeps running",
@@ -88,7 +88,7 @@ static void finish_check(struct checker *c)
 
     shell->task.spares_group = keeps;
     runner_finish(shell);
-    tell_of_leftovers(c, &found);
+    warn_of_leftovers(c, &found);
     if (output >= 0) {
         leftovers_drain(&c->family, c->task.how, output);
         (void)close(output);
@@ -193,10 +193,10 @@ static void fail(const struct checker *c, const struct outcome *o)
     report(&r);
 }
 
-static void tell(struct checker *c, enum check_verdict verdict, const struct outcome *o)
+static void print_progress(struct checker *c, enum check_verdict verdict, const struct outcome *o)
 {
     const struct checker_task *t = &c->task;
-    bool is_first = verdict == CHECK_EXCUSED && !c->told;
+    bool is_first = verdict == CHECK_EXCUSED && !c->has_printed_failure;
 
     if (verdict == CHECK_SUSPECT && (!t->follows_leader || cannot_run(o))) {
         ctl_warn(t->name, "the check failed (%" PRIu64 " of %" PRIu64 "): %s", c->plan.failures,
@@ -207,12 +207,12 @@ static void tell(struct checker *c, enum check_verdict verdict, const struct out
     } else if (is_first && mono_now_ms() >= c->plan.began + SLOW_MS) {
         ctl_note(t->ctl, "raftctl: %s: waiting up to %s until the check passes: %s", t->name,
                  human_duration_text(t->rules.start_ms).text, o->why);
-    } else if (verdict == CHECK_GOOD && c->told) {
+    } else if (verdict == CHECK_GOOD && c->has_printed_failure) {
         ctl_note(t->ctl, "raftctl: %s: the check passes", t->name);
     } else {
         return;
     }
-    c->told = verdict != CHECK_GOOD;
+    c->has_printed_failure = verdict != CHECK_GOOD;
 }
 
 /* ---- The process ---- */
@@ -252,7 +252,7 @@ static void go_on_after_failure(struct checker *c)
 {
     c->plan.has_passed = false;
     c->plan.rules.start_ms = 0;
-    c->told = true;
+    c->has_printed_failure = true;
 }
 
 /* Runs a holder's checks until they fail or raftctl cancels them. A restart of the program gets a
@@ -278,7 +278,7 @@ static void check_holder(struct checker *c)
         } else if (!had_passed) {
             report_result(c, &o, false);
         }
-        tell(c, verdict, &o);
+        print_progress(c, verdict, &o);
     }
 }
 

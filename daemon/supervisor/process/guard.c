@@ -111,7 +111,7 @@ struct guardian {
     int signal;          /* the signal that has ended it; 0 if none */
     uint64_t ended_at;
     bool is_job;                 /* as in struct spawn */
-    bool was_told_to_end;        /* a SIGTERM was forwarded */
+    bool was_asked_to_end;        /* a SIGTERM was forwarded */
     bool is_finished;            /* GUARD_ENDED was reported */
     struct family_names awaited; /* as in the last GUARD_WAITING */
     bool has_watchdog;
@@ -221,7 +221,7 @@ static void pass_on(struct guardian *g, const struct order *o)
     const struct relay_rule *rule = relay_rule(o->number);
     pid_t group = getpgid(g->leader);
 
-    g->was_told_to_end |= o->number == SIGTERM;
+    g->was_asked_to_end |= o->number == SIGTERM;
     if (!relay_take(o->number) && o->to_group && group == g->raftctls_group) {
         return;
     }
@@ -239,7 +239,7 @@ static bool interrupt_wait(struct guardian *g, int number)
     if (!g->ended || g->is_finished || !relay_is_ending(number)) {
         return false;
     }
-    g->was_told_to_end = true;
+    g->was_asked_to_end = true;
     g->signal = number;
     g->status = 128 + number;
     return true;
@@ -301,7 +301,7 @@ static void look_at_command(struct guardian *g, uint64_t now)
 
 static bool has_exited_by_itself(const struct guardian *g)
 {
-    return g->status == 0 && !g->stopped_at && !g->was_told_to_end && !g->killing;
+    return g->status == 0 && !g->stopped_at && !g->was_asked_to_end && !g->killing;
 }
 
 /* Returns true if the guardian has to wait for descendants of the job, and reports their names.

@@ -168,7 +168,7 @@ struct supervisor_event {
     const char *leftover;
     uint64_t began;
     bool is_starting;
-    bool is_told;     /* EVENT_UP: the resource prints its own messages */
+    bool prints_own_messages;     /* EVENT_UP: the resource prints its own messages */
     bool was_killed;  /* EVENT_DOWN: the program or a unit needed SIGKILL */
     bool is_recorded; /* EVENT_DOWN: raftd knows the exit status, so a failure is not ENDING_DIED */
 };

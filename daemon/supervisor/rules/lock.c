@@ -173,14 +173,14 @@ static enum deadline_verdict take_value(const struct step *x)
     struct tenure *t = x->t;
 
     if (x->in->trouble.code || x->in->answer.is_drained) {
-        if (x->in->trouble.code && !t->told_value) {
+        if (x->in->trouble.code && !t->is_value_refused) {
             STEP_WARN(x, "the new value is not stored yet: %s", x->in->trouble.text);
         }
-        t->told_value = true;
+        t->is_value_refused = true;
         t->value = VALUE_IS_NEW;
         return DEADLINE_NONE;
     }
-    t->told_value = false;
+    t->is_value_refused = false;
     t->value = t->value == VALUE_IS_SENT ? VALUE_IS_SET : t->value;
     t->entered = t->entered ? x->in->answer.revision : 0;
     deadline_wake(&t->deadline);

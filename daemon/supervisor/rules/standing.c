@@ -215,8 +215,8 @@ static void mind_preference(const struct step *x)
             return;
         }
         t->fit_since = x->now;
-    } else if (a->failures && !t->told_delay) {
-        t->told_delay = true;
+    } else if (a->failures && !t->has_printed_delay) {
+        t->has_printed_delay = true;
         STEP_NOTE(x,
                   "this member is preferred, but the service has failed here, so it asks for the "
                   "lock only in %s. raftctl transfer with --lock moves it now",
@@ -268,7 +268,7 @@ void standing_step_outside(const struct step *x, const char *why, const char *pu
 {
     x->s->public_unfit = public_why;
     STEP_PRINT(x->s->unfit, "%s", why);
-    words_tell_unfit(x);
+    messages_print_unfit(x);
     deadline_wake(&x->t->deadline);
     x->t->returns = x->s->phase != PHASE_OUTSIDE;
 }
@@ -300,7 +300,7 @@ void standing_return(const struct step *x)
             STEP_NOTE(x, "%s", s->outcome.message);
         }
     }
-    s->told_waiting &= !x->t->started;
+    s->has_printed_waiting &= !x->t->started;
     s->began = supervisor_has_program(s) ? x->now : s->began;
     s->outcome = (struct outcome){0};
 }

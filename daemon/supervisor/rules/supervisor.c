@@ -38,7 +38,7 @@ static void enter(const struct step *x, enum phase next)
 static void begin_tenure(struct supervisor *s)
 {
     s->tenure = (struct tenure){0};
-    s->has_to_wait = s->is_taken = s->told_missing = false;
+    s->has_to_wait = s->is_taken = s->has_printed_link_error = false;
     s->missing[0] = 0;
     s->retry = (struct retry){0};
     deadline_init(&s->tenure.deadline, s->settings.grace_ms);
@@ -237,7 +237,7 @@ static void mind_wait(const struct step *x)
         s->settings.tries_once && (s->unfit[0] || (words_is_refused(s) && s->is_taken));
 
     if (!has_tried) {
-        words_tell_waiting(x);
+        messages_print_waiting(x);
     }
     if ((has_tried || x->now >= wait_ends_at(s)) && stop(x)) {
         words_waited_enough(x);
@@ -380,7 +380,7 @@ static void on_answer(const struct step *x)
     }
     if (s->where[0]) {
         s->missing[0] = 0;
-        s->told_missing = false;
+        s->has_printed_link_error = false;
         s->retry.last_ms = 0;
     }
     take_verdict(x, verdict, before.fence && x->t->deadline.ends_at < before.ends_at);
@@ -403,7 +403,7 @@ static void take_ailment(const struct step *x, const char *why)
     if (strncmp(why, x->t->ailment, sizeof x->t->ailment - 1) != 0) {
         STEP_PRINT(x->t->ailment, "%s", why);
         /* Before the program has started, this step prints the start message instead. */
-        if (supervisor_has_program(x->s) && !x->in->is_told) {
+        if (supervisor_has_program(x->s) && !x->in->prints_own_messages) {
             STEP_NOTE(x, "%s", why[0] ? why : "the units run");
         }
         deadline_wake(&x->t->deadline);
@@ -600,7 +600,7 @@ static void start_next(const struct step *x)
         const uint32_t next = t->started++;
 
         if (supervisor_has_program(x->s)) {
-            words_tell_start(x);
+            messages_print_start(x);
         }
         t->resources[next] = RESOURCE_STARTING;
         step_effect(x, EFFECT_START)->resource = next;
@@ -700,11 +700,11 @@ mono_ms supervisor_due(const struct supervisor *s)
     const mono_ms talks_at = talk_at(s);
 
     if (s->phase <= PHASE_WAITING) {
-        const mono_ms tells_at = s->told ? UINT64_MAX : s->began + WORDS_SLOW_MS;
+        const mono_ms prints_at = s->has_printed_any ? UINT64_MAX : s->began + WORDS_SLOW_MS;
         const mono_ms returns_at = s->pause.at ? s->pause.at : UINT64_MAX;
 
         return mono_earlier(mono_earlier(talks_at, returns_at),
-                            mono_earlier(tells_at, wait_ends_at(s)));
+                            mono_earlier(prints_at, wait_ends_at(s)));
     }
     if (s->phase == PHASE_RELEASING) {
         return mono_earlier(s->tenure.release_by,

@@ -100,11 +100,11 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     /* as in struct answer; the last choice that this host has confirmed */
     uint64_t choice, confirmed;
     bool has_consulted; /* the consultation that precedes a request for the lock has begun */
-    bool told_delay;    /* the delay of that request after failures was printed */
+    bool has_printed_delay;    /* the delay of that request after failures was printed */
 
     /* state of the key's value after a reload */
     enum { VALUE_IS_SET, VALUE_IS_NEW, VALUE_IS_SENT } value;
-    bool told_value; /* raftd has refused the new value */
+    bool is_value_refused; /* raftd has refused the new value */
 
     enum resource_state resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t started; /* the number of resources whose start has begun */
@@ -170,7 +170,7 @@ struct supervisor { /* read-only outside this directory */
     char where[1024];  /* raftd's reason, as part of a sentence; "" if there is none yet */
     char missing[SUPERVISOR_TEXT_SIZE]; /* why raftd does not answer; "" if it does */
     /* which messages were printed; the last: any of them */
-    bool told_missing, told_waiting, has_printed_check_error, told;
+    bool has_printed_link_error, has_printed_waiting, has_printed_check_error, has_printed_any;
 
     /* This host's standing in the queue (standing.h) */
     char unfit[1024];         /* why this host stays outside the queue; "" if it does not */
@@ -241,7 +241,7 @@ static inline bool supervisor_raises_alarm(const struct supervisor *s)
 /* Returns true if raftd is about to store the lock's value that a reload has changed. */
 static inline bool supervisor_is_storing(const struct supervisor *s)
 {
-    return s->tenure.value != VALUE_IS_SET && !s->tenure.told_value && s->link == LINK_OPEN &&
+    return s->tenure.value != VALUE_IS_SET && !s->tenure.is_value_refused && s->link == LINK_OPEN &&
            s->phase != PHASE_OUTSIDE && s->phase < PHASE_STOPPING;
 }
 

@@ -25,54 +25,54 @@ static const char *why_waiting(const struct supervisor *s)
 
 /* Records that a message about the wait was printed. The first time, it also warns if the program
  * is missing. That is no error, because the program may still be installed before the wait ends. */
-static void has_told(const struct step *x)
+static void record_printed(const struct step *x)
 {
     const struct supervisor_settings *settings = &x->s->settings;
 
-    if (!x->s->told && settings->absent) {
+    if (!x->s->has_printed_any && settings->absent) {
         STEP_WARN(x, "%s cannot be run now: %s. Install it before %s", settings->program,
                   settings->absent, settings->kind->holds);
     }
-    x->s->told = true;
+    x->s->has_printed_any = true;
 }
 
-void words_tell_unfit(const struct step *x)
+void messages_print_unfit(const struct step *x)
 {
     STEP_NOTE(x, "waiting outside the queue: %s", x->s->unfit);
-    x->s->told_waiting = false;
-    has_told(x);
+    x->s->has_printed_waiting = false;
+    record_printed(x);
 }
 
-void words_tell_waiting(const struct step *x)
+void messages_print_waiting(const struct step *x)
 {
     struct supervisor *s = x->s;
-    const bool is_slow = !s->told && x->now >= s->began + WORDS_SLOW_MS;
+    const bool is_slow = !s->has_printed_any && x->now >= s->began + WORDS_SLOW_MS;
 
     if (s->phase == PHASE_OUTSIDE) {
         if (is_slow) {
             STEP_NOTE(x, "waiting outside the queue: %s", why_waiting(s));
-            has_told(x);
+            record_printed(x);
         }
-    } else if (words_is_refused(s) && s->check_error[0] && s->told_waiting && !s->has_printed_check_error) {
+    } else if (words_is_refused(s) && s->check_error[0] && s->has_printed_waiting && !s->has_printed_check_error) {
         STEP_NOTE(x, "this host is only the last resort: %s", s->check_error);
         s->has_printed_check_error = true;
-    } else if (words_is_refused(s) && !s->missing[0] && !s->told_waiting) {
+    } else if (words_is_refused(s) && !s->missing[0] && !s->has_printed_waiting) {
         STEP_NOTE(x, "waiting until %s: %s",
                   s->is_duplicate ? "its name is free" : s->settings.kind->holds, why_waiting(s));
-        s->told_waiting = true;
-        has_told(x);
-    } else if (s->missing[0] ? !s->told_missing : is_slow) {
+        s->has_printed_waiting = true;
+        record_printed(x);
+    } else if (s->missing[0] ? !s->has_printed_link_error : is_slow) {
         STEP_NOTE(x, "waiting for raftd: %s", why_waiting(s));
-        s->told_missing = s->missing[0] != 0;
-        has_told(x);
+        s->has_printed_link_error = s->missing[0] != 0;
+        record_printed(x);
     }
 }
 
-void words_tell_start(const struct step *x)
+void messages_print_start(const struct step *x)
 {
     const char *program = x->s->settings.program;
 
-    if (x->s->told || x->s->settings.stays || x->t->is_paused) {
+    if (x->s->has_printed_any || x->s->settings.stays || x->t->is_paused) {
         STEP_NOTE(x, "%s with fence %" PRIu64 "%s%s%s%s", x->s->settings.kind->holds,
                   x->t->deadline.fence, program ? ": running " : "", program ? program : "",
                   x->t->is_paused ? "; " : "", x->s->paused);

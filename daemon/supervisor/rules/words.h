@@ -12,9 +12,9 @@ enum fate { FATE_LOST, FATE_MOVED, FATE_PAUSED, FATE_GIVEN_UP }; /* how the clai
  * pending. */
 bool words_is_refused(const struct supervisor *s);
 
-void words_tell_unfit(const struct step *x);
-void words_tell_waiting(const struct step *x); /* prints each reason only once */
-void words_tell_start(const struct step *x);   /* announces the start of the program */
+void messages_print_unfit(const struct step *x);
+void messages_print_waiting(const struct step *x); /* prints each reason only once */
+void messages_print_start(const struct step *x);   /* announces the start of the program */
 
 /* These functions set the supervisor's outcome: its exit status and message. */
 void words_fail(const struct step *x, const struct trouble *trouble);

@@ -297,7 +297,7 @@ static void (*const doers[UNIT_ACTION_TYPES])(struct unit_manager *,
                                                             [UNIT_ACTION_REPORT] = report,
                                                             [UNIT_ACTION_WARN] = warn};
 
-static void tell(struct unit_manager *s, const struct unit_event *event)
+static void dispatch_event(struct unit_manager *s, const struct unit_event *event)
 {
     watch_groups(s);
     unit_machine_step(&s->machine, mono_now_ms(), event, &s->actions);
@@ -404,7 +404,7 @@ static void take_turn(struct unit_manager *s)
         sight = packages_look(&s->packages, &s->machine.group);
         event.sight = &sight;
     }
-    tell(s, &event);
+    dispatch_event(s, &event);
     if (event.type == UNIT_EVENT_TIMER && !s->actions.count && !s->has_ended) {
         doze(s);
     }
@@ -455,7 +455,7 @@ void unit_manager_run(void *arg)
 
     spawn_rename(task->how, "exec-units");
     if (order != UNIT_COMMAND_WAIT) {
-        tell(s, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .order = order});
+        dispatch_event(s, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .order = order});
     }
     while (!s->has_ended) {
         take_turn(s);

@@ -233,7 +233,7 @@ static void mind_guardian(struct units *u, const struct resource_context *c)
 
 /* Reports that the units do not stop, with the time until the host resets if that is configured.
  * The time is an upper bound, so it stays true until the next report (H7). */
-static void tell_stuck(struct units *u, const struct resource_context *c)
+static void report_stuck(struct units *u, const struct resource_context *c)
 {
     const mono_ms now = mono_now_ms();
     const mono_ms kill_at = mono_later(now, mono_earlier(u->kill_at, times_of(c).kill_at));
@@ -269,7 +269,7 @@ static void turn(struct resource *r, struct resource_context *c)
     if (code < 0) {
         fail(r, "", has_died);
     } else if (!r->has_report && mono_now_ms() >= u->stuck_at) {
-        tell_stuck(u, c);
+        report_stuck(u, c);
     }
     r->fds[1] = u->guard.pid ? u->guard.fd : -1;
     r->due = mono_earlier(u->stuck_at, u->manager.pid ? UINT64_MAX : u->manager_at);

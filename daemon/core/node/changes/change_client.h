@@ -25,7 +25,7 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
     /* TRANSFER: once another node leads, wait for the old leader's answer until this time;
      * otherwise 0 */
     mono_ms over_at;
-    struct peer_change_reply told; /* the leader's last progress report, or its DONE */
+    struct peer_change_reply last_reply; /* the leader's last progress report, or its DONE */
     struct leaving leaving;
 };
 

@@ -98,7 +98,7 @@ static bool refused_by_core(struct node *n, struct node_task *t, const struct ra
 
     if (may_pass(n, t, code)) {
         task_retry_soon(n, t);
-        return view_of(n).phase != TRANSFER_STOP || task_tell_handing_over(n, t);
+        return view_of(n).phase != TRANSFER_STOP || task_report_handover(n, t);
     }
     if (code == -RD_ETOO_LARGE && t->change.replaces) {
         replacement_explain_limit(n, &t->change, why);
@@ -136,7 +136,7 @@ static bool hand_over_first(struct node *n, struct node_task *t)
                            node_short_label(n, t->change.id).text, why);
     }
     t->hands_over = true;
-    return task_tell_handing_over(n, t);
+    return task_report_handover(n, t);
 }
 
 /* Appends a no-op that renews no lease, so that it has no effect in any release. */
@@ -558,7 +558,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     }
     t->state = NODE_TASK_BEGUN;
     reply = handed_to(n, n->handover.current.target, 0);
-    return t->change.no_wait ? task_finish(n, t, &reply) : task_tell_handing_over(n, t);
+    return t->change.no_wait ? task_finish(n, t, &reply) : task_report_handover(n, t);
 }
 
 typedef bool task_turn(struct node *n, struct node_task *t); /* false if the task is over */
@@ -672,7 +672,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
         /* the end of the handover ends the task, even if no client waits any more */
         t->retry_at = UINT64_MAX;
         if (view->phase == TRANSFER_STOP || n->handover.current.has_killed) {
-            (void)task_tell_handing_over(n, t);
+            (void)task_report_handover(n, t);
         }
         return;
     }
@@ -705,12 +705,12 @@ static bool make_space(struct node *n)
 static void ask_again(struct node *n, struct node_task *t, mono_ms alive_until)
 {
     if (t->state == NODE_TASK_OVER) {
-        task_tell(n, t, &t->told);
+        task_reply(n, t, &t->reply);
         return;
     }
     t->alive_until = alive_until;
-    t->told_at = 0; /* the last answer may be lost: send it again */
-    t->told.step = (enum peer_change_step)0;
+    t->replied_at = 0; /* the last answer may be lost: send it again */
+    t->reply.step = (enum peer_change_step)0;
 }
 
 /* Checks a new change request. Returns 0 if it can become a task, or the code of the refusal. */
@@ -754,7 +754,7 @@ void change_server_on_ask(struct node *n, raft_id from, const struct peer_change
                              .leads_in = view.term};
     reply.code = check_ask(n, from, change, &view, &reply);
     if (reply.code) {
-        task_tell(n, &task, &reply);
+        task_reply(n, &task, &reply);
     } else {
         *task_add(n) = task;
         /* A read that no client waits for, so that the proof need not wait for a heartbeat. */

@@ -121,8 +121,8 @@ static const char *obstacle_of(const struct node *n, const struct node_health *h
 {
     const struct peer_host old = node_member_host(n, voter), own = node_member_host(n, learner);
 
-    if (!own.is_told || own.is_drained) {
-        return own.is_told ? "is drained (raftctl undrain there ends that)"
+    if (!own.is_reported || own.is_drained) {
+        return own.is_reported ? "is drained (raftctl undrain there ends that)"
                            : "has not reported yet";
     }
     if (lacks_application(n, voter, learner)) {

@@ -10,7 +10,7 @@ mono_ms task_interval(const struct node *n, raft_id origin)
     return hello && hello->election_timeout_ms > own ? hello->election_timeout_ms : own;
 }
 
-void task_tell(struct node *n, const struct node_task *t, struct peer_change_reply *reply)
+void task_reply(struct node *n, const struct node_task *t, struct peer_change_reply *reply)
 {
     reply->incarnation = t->change.incarnation;
     reply->seq = t->change.seq;
@@ -27,10 +27,10 @@ bool task_finish(struct node *n, struct node_task *t, struct peer_change_reply *
 {
     t->state = NODE_TASK_OVER;
     t->hands_over = false;
-    t->told = *reply;
+    t->reply = *reply;
     t->alive_until = n->now + TASK_KEEP_TIMEOUTS * task_interval(n, t->origin);
     t->retry_at = t->alive_until;
-    task_tell(n, t, reply);
+    task_reply(n, t, reply);
     return false;
 }
 
@@ -64,23 +64,23 @@ bool task_progress(struct node *n, struct node_task *t, enum peer_change_step st
                    raft_index match, raft_index last)
 {
     struct peer_change_reply reply = {.step = step, .match = match, .last = last};
-    bool due = n->now >= t->told_at + TASK_PROGRESS_MS;
+    bool due = n->now >= t->replied_at + TASK_PROGRESS_MS;
 
     if (step == PEER_CHANGE_CATCHING_UP) {
         (void)contact_is_one_way(n, t->change.id, reply.why);
     }
-    const bool has_news = t->told.match != match || !t->told.why[0] != !reply.why[0];
-    if (t->told.step != step || (due && has_news)) {
-        t->told = reply;
-        t->told_at = n->now;
-        task_tell(n, t, &reply);
+    const bool has_news = t->reply.match != match || !t->reply.why[0] != !reply.why[0];
+    if (t->reply.step != step || (due && has_news)) {
+        t->reply = reply;
+        t->replied_at = n->now;
+        task_reply(n, t, &reply);
     }
     return true;
 }
 
 /* Reports the successor to the asking node, and whether the leader is waiting for its programs.
  * Always returns true. */
-bool task_tell_handing_over(struct node *n, struct node_task *t)
+bool task_report_handover(struct node *n, struct node_task *t)
 {
     struct peer_change_reply reply = {.step = PEER_CHANGE_HANDING_OVER,
                                       .from = n->config.raft.id,
@@ -88,10 +88,10 @@ bool task_tell_handing_over(struct node *n, struct node_task *t)
                                       .stopping = view_of(n).phase == TRANSFER_STOP,
                                       .killed = n->handover.current.has_killed};
 
-    if (t->told.step != reply.step || (reply.stopping && !t->told.stopping) ||
-        reply.killed != t->told.killed) {
-        t->told = reply;
-        task_tell(n, t, &reply);
+    if (t->reply.step != reply.step || (reply.stopping && !t->reply.stopping) ||
+        reply.killed != t->reply.killed) {
+        t->reply = reply;
+        task_reply(n, t, &reply);
     }
     return true;
 }

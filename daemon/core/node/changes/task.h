@@ -34,22 +34,22 @@ struct node_task {
     bool lacks_tls; /* passed on in its refusal */
     /* the member to change is the leader: it hands over, and its successor makes the change */
     bool hands_over;
-    struct peer_change_reply told; /* the last answer */
-    mono_ms told_at;
+    struct peer_change_reply reply; /* the last answer */
+    mono_ms replied_at;
 };
 
 /* Returns the interval at which `origin` repeats its request: its own election timeout, or ours if
  * that is longer. */
 mono_ms task_interval(const struct node *n, raft_id origin);
 
-void task_tell(struct node *n, const struct node_task *t, struct peer_change_reply *reply);
+void task_reply(struct node *n, const struct node_task *t, struct peer_change_reply *reply);
 bool task_finish(struct node *n, struct node_task *t, struct peer_change_reply *reply);
 bool task_done(struct node *n, struct node_task *t, raft_index index, enum raft_role role);
 bool task_refuse(struct node *n, struct node_task *t, int code, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 bool task_progress(struct node *n, struct node_task *t, enum peer_change_step step,
                    raft_index match, raft_index last);
-bool task_tell_handing_over(struct node *n, struct node_task *t);
+bool task_report_handover(struct node *n, struct node_task *t);
 
 /* Returns true if this refusal of a change that had begun means that the change was undone. A
  * learner that is merely not promoted yet stays a member. */

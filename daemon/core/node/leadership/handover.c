@@ -87,7 +87,7 @@ void handover_notice(struct node *n)
 }
 
 /* Reports the end of a handover to the daemon, which logs it. */
-static void tell(struct node *n, int code, raft_id to, raft_term term, const char *why)
+static void report_end(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     n->out.handover.over = true;
     n->out.handover.code = code;
@@ -134,7 +134,7 @@ bool handover_take_end(struct node *n, struct handover_end *out)
 /* Ends the handover, and gives the same result to the log and to the waiting requests. */
 static void over(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
-    tell(n, code, to, term, why);
+    report_end(n, code, to, term, why);
     end(n, code, to, term, why);
 }
 
@@ -180,7 +180,7 @@ static void removed_meanwhile(struct node *n, raft_term term)
 {
     static const char why[] = "this node was removed before it learned which node leads";
 
-    tell(n, 0, 0, term, why);
+    report_end(n, 0, 0, term, why);
     end(n, -RD_EUNKNOWN_OUTCOME, 0, term, why);
 }
 
@@ -302,7 +302,7 @@ static void refusal_explain(struct node *n)
         n->handover.refused = 0; /* another node leads */
     }
     if (n->handover.refused) {
-        tell(n, n->handover.refused, 0, 0, n->handover.why);
+        report_end(n, n->handover.refused, 0, 0, n->handover.why);
         n->handover.refused = 0;
     }
 }

@@ -11,7 +11,7 @@ struct node;
 
 enum { HOSTS_SOURCES = 8 };
 
-struct told_host {
+struct reported_host {
     raft_id id; /* 0 if this slot is free */
     struct peer_host host;
     struct blob *row;     /* its instance list (one reference); NULL if not reported */
@@ -21,9 +21,9 @@ struct told_host {
 };
 
 struct hosts {
-    struct told_host told[RAFT_MEMBERS_MAX];
+    struct reported_host reported[RAFT_MEMBERS_MAX];
     struct application_table table;
-    uint64_t taken;                  /* counts the changes of `told` */
+    uint64_t taken;                  /* counts the changes of `reported` */
     uint64_t sources[HOSTS_SOURCES]; /* the inputs from which the table was built */
 };
 
@@ -35,7 +35,7 @@ void hosts_forget(struct node *n, raft_id id);
 void hosts_free(struct node *n); /* Frees the stored instance lists of all members. */
 /* Returns what a member last reported about its host. The result is empty if it has reported
  * nothing. */
-struct told_host hosts_told(const struct node *n, raft_id id);
+struct reported_host hosts_reported(const struct node *n, raft_id id);
 /* Returns a new reference to a member's instance list, with the ages brought up to date, or NULL if
  * the member has reported none. */
 struct blob *hosts_row(const struct node *n, raft_id id);

@@ -6,14 +6,14 @@
  * these requests is fresh.
  *
  * A report is dropped when the leader or its term changes, when a request for a client stays
- * unanswered, or after TOLD_TIMEOUTS election timeouts, because outdated numbers are worse than
+ * unanswered, or after REPORT_MAX_AGE_TIMEOUTS election timeouts, because outdated numbers are worse than
  * none. */
 #include <stdio.h>
 
 #include "base/crc.h"
 #include "core/node/internal.h"
 
-enum { TOLD_TIMEOUTS = 3 };
+enum { REPORT_MAX_AGE_TIMEOUTS = 3 };
 
 void report_init(struct node *n)
 {
@@ -95,7 +95,7 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
     p->term = view.term;
     p->last = view.last;
     p->application = node_application_state(n);
-    p->problems = findings_tell(n);
+    p->problems = findings_to_report(n);
     for (uint32_t i = 0; i < m->members_count && view.state == RAFT_LEADER; i++) {
         fill_row(n, &view, m->members[i].id, p);
     }
@@ -140,15 +140,15 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
         return; /* from an earlier leader */
     }
     bool leads = p->term == view.term && p->members_count > 0;
-    n->report.told_by = leads ? from : 0;
+    n->report.received_from = leads ? from : 0;
     if (leads) {
-        n->report.told = *p;
-        n->report.told.problems = (struct peer_problems){0}; /* the message owns them */
-        n->report.told_at = n->now;
+        n->report.received = *p;
+        n->report.received.problems = (struct peer_problems){0}; /* the message owns them */
+        n->report.received_at = n->now;
         findings_take(n, from, &p->problems, true);
         for (uint32_t i = 0; i < p->members_count; i++) {
-            n->report.told.members[i].row = NULL; /* the message owns it */
-            contact_told(n, p, i);
+            n->report.received.members[i].row = NULL; /* the message owns it */
+            contact_record_report(n, p, i);
             drops_take(n, p->members[i].id, &p->members[i].drops);
             if (p->members[i].id != n->config.raft.id) {
                 link_reports_take(n, p->members[i].id, &p->members[i].links);
@@ -185,7 +185,7 @@ static void expire(struct node *n)
     for (uint32_t i = 0; i < n->report.count; i++) {
         if (n->now >= n->report.asks[i].deadline) {
             answer(n, n->report.asks[i].token, -RD_ETIMEOUT);
-            n->report.told_by = 0;
+            n->report.received_from = 0;
         } else {
             n->report.asks[kept++] = n->report.asks[i];
         }
@@ -230,8 +230,8 @@ static void ask(struct node *n, raft_id leader, raft_term term)
                                                 services_refresh_ms(&n->findings.services));
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
-            .progress_ask = {n->report.round, link_reports_own(n, report_told(n, n->now)),
-                             applications_of_host(n), applications_row(n), findings_tell(n)}};
+            .progress_ask = {n->report.round, link_reports_own(n, report_from_leader(n, n->now)),
+                             applications_of_host(n), applications_row(n), findings_to_report(n)}};
     }
 }
 
@@ -303,15 +303,15 @@ mono_ms report_deadline(const struct node *n)
 
 /* ---- View ---- */
 
-const struct peer_progress *report_told(const struct node *n, mono_ms now)
+const struct peer_progress *report_from_leader(const struct node *n, mono_ms now)
 {
-    mono_ms age_max = TOLD_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+    mono_ms age_max = REPORT_MAX_AGE_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
     const struct raft_view view = view_of(n);
 
-    bool good = n->report.told_by && n->report.told.term == view.term &&
-                now < n->report.told_at + age_max && view.state != RAFT_LEADER &&
-                n->report.told_by == self_known_leader(n, now);
-    return good ? &n->report.told : NULL;
+    bool good = n->report.received_from && n->report.received.term == view.term &&
+                now < n->report.received_at + age_max && view.state != RAFT_LEADER &&
+                n->report.received_from == self_known_leader(n, now);
+    return good ? &n->report.received : NULL;
 }
 
 /* Gets a member's replication progress as the leader knows it. Returns false if there is no recent
@@ -327,13 +327,13 @@ bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_vie
         }
         return raft_peer_view(n->raft, id, out);
     }
-    const struct peer_progress *told = report_told(n, n->now);
-    for (uint32_t i = 0; told && i < told->members_count; i++) {
-        if (told->members[i].id == id) {
-            uint64_t ago = told->members[i].contact_ms;
-            *out = (struct raft_peer_view){.match = told->members[i].match};
+    const struct peer_progress *report = report_from_leader(n, n->now);
+    for (uint32_t i = 0; report && i < report->members_count; i++) {
+        if (report->members[i].id == id) {
+            uint64_t ago = report->members[i].contact_ms;
+            *out = (struct raft_peer_view){.match = report->members[i].match};
             if (ago != UINT64_MAX) { /* 0 would mean never */
-                out->contact = ago < n->report.told_at ? n->report.told_at - ago : 1;
+                out->contact = ago < n->report.received_at ? n->report.received_at - ago : 1;
             }
             return true;
         }
@@ -343,12 +343,12 @@ bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_vie
 
 enum application_state node_application_state(const struct node *n)
 {
-    const struct peer_progress *told = report_told(n, n->now);
+    const struct peer_progress *report = report_from_leader(n, n->now);
 
     if (self_known_leader(n, n->now) == n->config.raft.id) {
         return n->hosts.table.state;
     }
-    return told ? told->application : APPLICATION_UNKNOWN;
+    return report ? report->application : APPLICATION_UNKNOWN;
 }
 
 raft_index node_progress_last(const struct node *n)
@@ -358,6 +358,6 @@ raft_index node_progress_last(const struct node *n)
     if (view.state == RAFT_LEADER) {
         return view.last;
     }
-    const struct peer_progress *told = report_told(n, n->now);
-    return told ? told->last : 0;
+    const struct peer_progress *report = report_from_leader(n, n->now);
+    return report ? report->last : 0;
 }

@@ -22,9 +22,9 @@ struct leader_report {
     uint32_t count, capacity;
     uint64_t start;            /* random; the requests of this process have a higher seq */
     uint64_t round;            /* seq of the last request */
-    struct peer_progress told; /* the last report */
-    raft_id told_by;           /* its sender; 0 if there is no report, or it is outdated */
-    mono_ms told_at;
+    struct peer_progress received; /* the last report */
+    raft_id received_from;           /* its sender; 0 if there is no report, or it is outdated */
+    mono_ms received_at;
     /* The leader, term and membership at the time of the last request for a report. */
     raft_id refreshed_by;
     raft_term refreshed_term;
@@ -58,6 +58,6 @@ void report_free(struct node *n); /* Frees the list of clients that wait for a r
 /* Returns when the next request for a report is due, or a waiting client times out. */
 mono_ms report_deadline(const struct node *n);
 /* Returns the last report if it is recent and from the current leader, and NULL otherwise. */
-const struct peer_progress *report_told(const struct node *n, mono_ms now);
+const struct peer_progress *report_from_leader(const struct node *n, mono_ms now);
 
 #endif

@@ -116,7 +116,7 @@ static void list(struct lock_history *h, struct lock_record *r)
 
 static void drop_log(struct lock_history *h, struct lock_record *r)
 {
-    h->untold += r->log->untold;
+    h->unlogged += r->log->unlogged;
     log_free(r->log);
     r->log = NULL;
     drop_if_unused(h, r);
@@ -390,7 +390,7 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
     change.is_evicted = e->command && change.fence && own_is_evicted(e->state, r->lease);
     set_value(&change, holder);
     append(r->log, &change);
-    r->log->untold += e->seen_ms != 0;
+    r->log->unlogged += e->seen_ms != 0;
     r->log->holders += e->seen_ms && change.fence;
     r->log->failures += e->seen_ms && lock_verdict_is_failure(&change);
 }

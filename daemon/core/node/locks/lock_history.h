@@ -94,8 +94,8 @@ struct lock_log {
     bool has_hole;              /* the lock is free, and may have had holders that were not seen */
     bool is_abandoned;          /* the lock is free, and seems to be that of a service */
     uint64_t holders, failures; /* counts of new and of failed holders since this process began */
-    uint32_t untold;            /* number of newest changes that lock_news.h has not handled */
-    mono_ms told_until;         /* the rate limit of lock_news.h for this lock */
+    uint32_t unlogged;            /* number of newest changes that lock_news.h has not handled */
+    mono_ms log_limit_until;         /* the rate limit of lock_news.h for this lock */
 };
 
 struct lock_record {
@@ -133,7 +133,7 @@ struct lock_history {
     uint64_t clock_offset; /* the wall clock minus the monotonic clock; 0: not known */
     bool is_dated;         /* each change has its `local_ms` */
     uint64_t edits;        /* grows whenever a log changes */
-    uint64_t untold;       /* changes that lock_news.h cannot report, because no log has them */
+    uint64_t unlogged;       /* changes that lock_news.h cannot report, because no log has them */
     uint64_t floor, floor_until_ms; /* cached lowest score of a droppable log, and its expiry */
 };
 

@@ -24,32 +24,32 @@ static bool matters(const struct lock_record *r)
 
 /* Logs the pending changes of one lock, as far as the rate limits allow. Returns when the rest can
  * be logged, or UINT64_MAX if none is left. */
-static mono_ms tell_lock(struct lock_news *news, const struct lock_record *r, mono_ms now,
+static mono_ms log_lock_changes(struct lock_news *news, const struct lock_record *r, mono_ms now,
                          lock_news_cb *cb, void *arg)
 {
     struct lock_log *log = r->log;
-    mono_ms *all = &news->told_until[matters(r)];
+    mono_ms *all = &news->log_limit_until[matters(r)];
 
-    while (log->untold > 0) {
-        mono_ms own_at = allows_at(log->told_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS);
+    while (log->unlogged > 0) {
+        mono_ms own_at = allows_at(log->log_limit_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS);
         mono_ms all_at = allows_at(*all, LOCK_NEWS_ALL_BURST, LOCK_NEWS_ALL_EVERY_MS);
 
         if (own_at > now || all_at > now) {
             return mono_later(own_at, all_at);
         }
-        pay(&log->told_until, now, LOCK_NEWS_EVERY_MS);
+        pay(&log->log_limit_until, now, LOCK_NEWS_EVERY_MS);
         pay(all, now, LOCK_NEWS_ALL_EVERY_MS);
-        bool is_last = allows_at(log->told_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS) > now ||
+        bool is_last = allows_at(log->log_limit_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS) > now ||
                        allows_at(*all, LOCK_NEWS_ALL_BURST, LOCK_NEWS_ALL_EVERY_MS) > now;
-        uint32_t back = is_last ? 1 : min_u32(log->untold, log->count);
+        uint32_t back = is_last ? 1 : min_u32(log->unlogged, log->count);
 
-        cb(arg, r, &log->changes[log->count - back], log->untold - back);
-        log->untold = back - 1;
+        cb(arg, r, &log->changes[log->count - back], log->unlogged - back);
+        log->unlogged = back - 1;
     }
     return UINT64_MAX;
 }
 
-void lock_news_tell(struct lock_news *news, struct lock_history *h, mono_ms now, lock_news_cb *cb,
+void lock_news_log(struct lock_news *news, struct lock_history *h, mono_ms now, lock_news_cb *cb,
                     void *arg)
 {
     uint32_t first = news->next;
@@ -60,11 +60,11 @@ void lock_news_tell(struct lock_news *news, struct lock_history *h, mono_ms now,
     }
     for (uint32_t i = 0; i < h->count; i++) {
         const struct lock_record *r = h->logged[(first + i) % h->count];
-        uint32_t untold = r->log->untold;
+        uint32_t unlogged = r->log->unlogged;
 
-        if (untold > 0) {
-            due = mono_earlier(due, tell_lock(news, r, now, cb, arg));
-            news->next = r->log->untold < untold ? (first + i + 1) % h->count : news->next;
+        if (unlogged > 0) {
+            due = mono_earlier(due, log_lock_changes(news, r, now, cb, arg));
+            news->next = r->log->unlogged < unlogged ? (first + i + 1) % h->count : news->next;
         }
     }
     news->edits = h->edits;
@@ -73,10 +73,10 @@ void lock_news_tell(struct lock_news *news, struct lock_history *h, mono_ms now,
 
 uint64_t lock_news_left_out(struct lock_news *news, struct lock_history *h, mono_ms now)
 {
-    uint64_t count = now >= news->counted_until ? h->untold : 0;
+    uint64_t count = now >= news->counted_until ? h->unlogged : 0;
 
     if (count > 0) {
-        h->untold = 0;
+        h->unlogged = 0;
         news->counted_until = now + LOCK_NEWS_EVERY_MS;
     }
     return count;
@@ -85,5 +85,5 @@ uint64_t lock_news_left_out(struct lock_news *news, struct lock_history *h, mono
 mono_ms lock_news_due(const struct lock_news *news, const struct lock_history *h)
 {
     return mono_earlier(news->due ? news->due : UINT64_MAX,
-                        h->untold ? news->counted_until : UINT64_MAX);
+                        h->unlogged ? news->counted_until : UINT64_MAX);
 }

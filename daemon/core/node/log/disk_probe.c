@@ -31,7 +31,7 @@ static bool gives_way_for_loss(const struct node *n, const struct raft_view *vie
 /* Passes changes of the stall to the core. A leader ignores a stall of only a probe: if the disks
  * of all members hang, as on shared storage, no successor could be elected, and this leader can
  * still renew leases. */
-void disk_probe_tell_stall(struct node *n)
+void disk_probe_report_stall(struct node *n)
 {
     const struct raft_view view = view_of(n);
 
@@ -39,7 +39,7 @@ void disk_probe_tell_stall(struct node *n)
         view.state == RAFT_LEADER && n->saving.is_probe && !raft_save_promises(n->raft);
     bool stalled = (n->disk.is_stalled && !is_harmless) || gives_way_for_loss(n, &view);
     if (stalled != view.disk_stalled) {
-        contact_tell_disks(n);
+        contact_update_core_disks(n);
         core_step(n, &(struct raft_event){.type = RAFT_EV_DISK, .disk = {.stalled = stalled}});
         handover_notice(n);
     }

@@ -11,6 +11,6 @@ struct node;
 void disk_probe_turn(struct node *n);
 mono_ms disk_probe_deadline(const struct node *n);
 /* Notifies the consensus core when the disk begins or ceases to count as stalled. */
-void disk_probe_tell_stall(struct node *n);
+void disk_probe_report_stall(struct node *n);
 
 #endif

@@ -75,16 +75,16 @@ const char *address_found(const struct peer_hello *hello, raft_id id)
     return "";
 }
 
-static const char *told_address(const struct node *n, raft_id id)
+static const char *reported_address(const struct node *n, raft_id id)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    const char *told = "";
+    const char *reported = "";
 
-    for (uint32_t i = 0; i < m->members_count && !told[0]; i++) {
+    for (uint32_t i = 0; i < m->members_count && !reported[0]; i++) {
         const struct node_peer *peer = known_find(n, m->members[i].id);
-        told = peer ? address_found(&peer->hello, id) : "";
+        reported = peer ? address_found(&peer->hello, id) : "";
     }
-    return told;
+    return reported;
 }
 
 static const char *answered_address(const struct node *n, raft_id id)
@@ -99,7 +99,7 @@ typedef const char *place_address(const struct node *n, raft_id id);
 static place_address *const place_table[] = {
     [NODE_PLACE_LISTED] = known_address,
     [NODE_PLACE_SAID] = said_address,
-    [NODE_PLACE_TOLD] = told_address,
+    [NODE_PLACE_REPORTED] = reported_address,
     [NODE_PLACE_ANSWERED] = answered_address,
 };
 
@@ -143,7 +143,7 @@ static bool may_have_moved(const struct node *n, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
 
-    return told_address(n, id)[0] ||
+    return reported_address(n, id)[0] ||
            (peer && (peer->met >= peer->lost || peer->heard > peer->lost));
 }
 
@@ -160,7 +160,7 @@ static bool is_likely(const struct node *n, const struct node_address *w)
 
 static uint32_t dial_timeout(const struct node *n, const struct node_address *w)
 {
-    return told_address(n, w->id)[0] && w->timeout_ms > DIAL_TIMEOUT_REPORTED_MS ? DIAL_TIMEOUT_REPORTED_MS
+    return reported_address(n, w->id)[0] && w->timeout_ms > DIAL_TIMEOUT_REPORTED_MS ? DIAL_TIMEOUT_REPORTED_MS
                                                                           : w->timeout_ms;
 }
 
@@ -245,7 +245,7 @@ bool address_works(const struct node *n, const struct raft_member *member)
     const struct node_peer *peer = known_find(n, member->id);
 
     return member->id == n->config.raft.id
-               ? !told_address(n, member->id)[0]
+               ? !reported_address(n, member->id)[0]
                : peer && peer->up && strcmp(peer->linked, member->address) == 0;
 }
 
@@ -265,7 +265,7 @@ static const char *next_address(const struct node *n, const struct raft_member *
     return drops_name || strcmp(said, member->address) == 0 ? "" : said;
 }
 
-static void tell_found(const struct node *n, struct peer_hello *hello, bool for_membership)
+static void add_moved_members(const struct node *n, struct peer_hello *hello, bool for_membership)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
@@ -280,11 +280,11 @@ static void tell_found(const struct node *n, struct peer_hello *hello, bool for_
     }
 }
 
-void address_tell(const struct node *n, struct peer_hello *hello)
+void address_fill_hello(const struct node *n, struct peer_hello *hello)
 {
     /* the addresses that the leader waits for come first, because only PEER_FOUND_MAX fit */
-    tell_found(n, hello, true);
-    tell_found(n, hello, false);
+    add_moved_members(n, hello, true);
+    add_moved_members(n, hello, false);
 }
 
 uint64_t address_mark(const struct node *n, uint64_t mark)

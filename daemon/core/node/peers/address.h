@@ -12,7 +12,7 @@ enum { NODE_ADDRESSES_MAX = RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX };
 enum node_place {
     NODE_PLACE_LISTED,   /* in the membership, or else in the configuration */
     NODE_PLACE_SAID,     /* in the member's own hello */
-    NODE_PLACE_TOLD,     /* in another member's hello, which reaches it there */
+    NODE_PLACE_REPORTED,     /* in another member's hello, which reaches it there */
     NODE_PLACE_ANSWERED, /* the address of its last link */
     NODE_PLACES
 };
@@ -51,8 +51,8 @@ const char *address_found(const struct peer_hello *hello, raft_id id);
 bool address_works(const struct node *n, const struct raft_member *member);
 /* Adds to our hello the members that this node reaches at a different address than the membership
  * lists. */
-void address_tell(const struct node *n, struct peer_hello *hello);
-/* Mixes the addresses that address_tell() reports into the given hash, and returns the result. */
+void address_fill_hello(const struct node *n, struct peer_hello *hello);
+/* Mixes the addresses that address_fill_hello() reports into the given hash, and returns the result. */
 uint64_t address_mark(const struct node *n, uint64_t mark);
 /* Dials members at their new addresses. If this node leads, also corrects the address of a moved
  * member in the membership. */

@@ -16,7 +16,7 @@ struct node;
 /* Records that a Raft message has arrived from the node `from`. */
 void contact_heard(struct node *n, raft_id from);
 /* Records when a member last answered the leader, from entry `row` of the leader's report. */
-void contact_told(struct node *n, const struct peer_progress *p, uint32_t row);
+void contact_record_report(struct node *n, const struct peer_progress *p, uint32_t row);
 /* Returns the milliseconds since the member last answered this node or a leader, or since this
  * process started if neither is known. Never returns 0. */
 uint64_t contact_since_answer(const struct node *n, raft_id id, mono_ms now);
@@ -29,6 +29,6 @@ enum peer_disk contact_disk(const struct node *n, raft_id id);
 enum raft_ability contact_disk_ability(enum peer_disk disk);
 /* Passes the condition of the members' disks to the consensus core, before that changes members or
  * hands over. */
-void contact_tell_disks(struct node *n);
+void contact_update_core_disks(struct node *n);
 
 #endif

@@ -123,14 +123,14 @@ bool findings_take_news(struct node *n)
 
 /* Collects the findings to report, critical ones first in case not all fit. A follower sends its
  * service records only to a new leader. */
-struct peer_problems findings_tell(const struct node *n)
+struct peer_problems findings_to_report(const struct node *n)
 {
     const raft_id self = n->config.raft.id;
     const bool leads = view_of(n).state == RAFT_LEADER;
     const bool sends_services =
         leads ||
         services_may_be_inherited(&n->findings.services, view_of(n).term, (service_time)n->now);
-    struct peer_finding told[PEER_FINDINGS_MAX];
+    struct peer_finding list[PEER_FINDINGS_MAX];
     uint32_t count = 0;
 
     for (int severity = SEVERITY_CRITICAL; severity >= SEVERITY_WARNING; severity--) {
@@ -138,19 +138,19 @@ struct peer_problems findings_tell(const struct node *n)
         {
             if ((int)problem_table[f->code].severity == severity && count < PEER_FINDINGS_MAX &&
                 counts(n, f) && (leads || (f->member == self && f->by == self))) {
-                told[count++] = *f;
+                list[count++] = *f;
             }
         }
     }
     return (struct peer_problems){
-        count ? blob_copy(told, count * sizeof *told) : NULL,
+        count ? blob_copy(list, count * sizeof *list) : NULL,
         start_times_send(&n->findings.start_times, n->now),
         sends_services ? services_send(&n->findings.services, (service_time)n->now) : NULL};
 }
 
 /* Returns true if a message from `from` replaces this finding. What a node has found on itself is
  * never replaced, because it knows best. */
-static bool is_told_by(const struct node *n, const struct peer_finding *f, raft_id from,
+static bool is_replaced_by(const struct node *n, const struct peer_finding *f, raft_id from,
                        bool is_report)
 {
     const raft_id self = n->config.raft.id;
@@ -158,14 +158,14 @@ static bool is_told_by(const struct node *n, const struct peer_finding *f, raft_
     return is_report ? f->member != self || f->by != self : f->member == from && f->by == from;
 }
 
-void findings_take(struct node *n, raft_id from, const struct peer_problems *told, bool is_report)
+void findings_take(struct node *n, raft_id from, const struct peer_problems *reported, bool is_report)
 {
-    const struct blob *list = told->findings;
+    const struct blob *list = reported->findings;
     uint32_t kept = 0;
 
     FINDING_EACH(f, n)
     {
-        if (!is_told_by(n, f, from, is_report)) {
+        if (!is_replaced_by(n, f, from, is_report)) {
             n->findings.items[kept++] = *f;
         }
     }
@@ -173,17 +173,17 @@ void findings_take(struct node *n, raft_id from, const struct peer_problems *tol
     for (size_t i = 0; list && i < list->size / sizeof(struct peer_finding); i++) {
         const struct peer_finding *f = (const struct peer_finding *)(const void *)list->data + i;
 
-        if (is_told_by(n, f, from, is_report)) {
+        if (is_replaced_by(n, f, from, is_report)) {
             put(n, f);
         }
     }
     if (is_report || view_of(n).state == RAFT_LEADER) {
-        start_times_merge(&n->findings.start_times, told->start_times, n->now, is_report);
+        start_times_merge(&n->findings.start_times, reported->start_times, n->now, is_report);
     }
     if (is_report) {
-        services_adopt(&n->findings.services, told->services, (service_time)n->now);
+        services_adopt(&n->findings.services, reported->services, (service_time)n->now);
     } else if (view_of(n).state == RAFT_LEADER) {
-        services_inherit(&n->findings.services, told->services, view_of(n).term,
+        services_inherit(&n->findings.services, reported->services, view_of(n).term,
                          (service_time)n->now);
     }
 }

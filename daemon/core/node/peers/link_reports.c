@@ -40,9 +40,9 @@ struct peer_links link_reports_of(const struct node *n, raft_id id)
     const struct raft_member *member = membership_find(raft_membership(n->raft), id);
     const struct link_reports *all = &n->link_reports;
     const uint32_t at = place_of(all, id);
-    const bool is_told = member && at < all->count && all->rows[at].session == member->session;
+    const bool is_reported = member && at < all->count && all->rows[at].session == member->session;
 
-    return is_told ? all->rows[at].links : (struct peer_links){0};
+    return is_reported ? all->rows[at].links : (struct peer_links){0};
 }
 
 void link_reports_take(struct node *n, raft_id id, const struct peer_links *links)
@@ -51,7 +51,7 @@ void link_reports_take(struct node *n, raft_id id, const struct peer_links *link
 
     if (row && memcmp(&row->links, links, sizeof *links) != 0) {
         row->links = *links;
-        n->link_reports.told_core = 0;
+        n->link_reports.core_mesh_index = 0;
     }
 }
 
@@ -67,7 +67,7 @@ bool link_reports_say(const struct node *n, raft_id from, raft_id to, bool is_up
     for (uint32_t i = 0; i < links.count; i++) {
         lacks = lacks || links.ids[i] == to;
     }
-    return links.is_told && member->session <= links.membership && lacks != is_up &&
+    return links.is_reported && member->session <= links.membership && lacks != is_up &&
            (member->role == RAFT_VOTER || membership_is_voter(m, from));
 }
 
@@ -80,11 +80,11 @@ void link_reports_up(struct node *n, raft_id id)
     }
 }
 
-static bool is_silent(const struct peer_progress *told, raft_id id)
+static bool is_silent(const struct peer_progress *reported, raft_id id)
 {
-    for (uint32_t i = 0; i < told->members_count; i++) {
-        if (told->members[i].id == id) {
-            return told->members[i].silent_ms != 0;
+    for (uint32_t i = 0; i < reported->members_count; i++) {
+        if (reported->members[i].id == id) {
+            return reported->members[i].silent_ms != 0;
         }
     }
     return true;
@@ -101,30 +101,30 @@ static bool is_needed(const struct node *n, const struct raft_member *other)
 
 /* Returns true if the link to the member has been missing for raft_lag_limit(), and updates its
  * start time. Time in which the member was down does not count. */
-static bool has_lasted(struct node *n, const struct peer_progress *told, raft_id id)
+static bool has_lasted(struct node *n, const struct peer_progress *reported, raft_id id)
 {
     struct link_report *row = row_of(n, id);
 
-    if (told) {
+    if (reported) {
         const mono_ms since = row->lacked_since ? row->lacked_since : n->now;
 
-        row->lacked_since = is_silent(told, id) ? 0 : since;
+        row->lacked_since = is_silent(reported, id) ? 0 : since;
     }
     return row->lacked_since &&
            n->now >= row->lacked_since + raft_lag_limit(n->config.raft.election_timeout_ms);
 }
 
-struct peer_links link_reports_own(struct node *n, const struct peer_progress *told)
+struct peer_links link_reports_own(struct node *n, const struct peer_progress *reported)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    struct peer_links links = {.is_told = true, .membership = m->index};
+    struct peer_links links = {.is_reported = true, .membership = m->index};
 
     for (uint32_t i = 0; i < m->members_count && links.count < PEER_LINKS_MAX; i++) {
         const raft_id id = m->members[i].id;
         const struct node_peer *peer = known_find(n, id);
 
         if (is_needed(n, &m->members[i]) && !(peer && peer->up)) {
-            links.lasting |= (uint32_t)has_lasted(n, told, id) << links.count;
+            links.lasting |= (uint32_t)has_lasted(n, reported, id) << links.count;
             links.ids[links.count++] = id;
         }
     }
@@ -139,7 +139,7 @@ struct peer_links link_reports_own(struct node *n, const struct peer_progress *t
 static void add_row(const struct raft_membership *m, const struct peer_links *links, uint32_t from,
                     struct mesh *out)
 {
-    for (uint32_t to = 0; links->is_told && to < m->members_count; to++) {
+    for (uint32_t to = 0; links->is_reported && to < m->members_count; to++) {
         bool lacks = to != from && m->members[to].session > links->membership, lasts = false;
 
         for (uint32_t i = 0; !lacks && to != from && i < links->count; i++) {
@@ -151,7 +151,7 @@ static void add_row(const struct raft_membership *m, const struct peer_links *li
     }
 }
 
-static void mesh_as_told(const struct node *n, struct mesh *out)
+static void mesh_as_reported(const struct node *n, struct mesh *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
@@ -171,7 +171,7 @@ void link_reports_mesh(const struct node *n, struct mesh *out)
     const struct raft_membership *m = raft_membership(n->raft);
     const raft_id leader = view_of(n).leader;
 
-    mesh_as_told(n, out);
+    mesh_as_reported(n, out);
     for (uint32_t at = 0; at < m->members_count; at++) {
         for (uint32_t age = 0; out->ids[at] == leader && age < MESH_AGES; age++) {
             for (uint32_t other = 0; other < m->members_count; other++) {
@@ -186,23 +186,23 @@ void link_reports_turn(struct node *n)
     const raft_index index = view_of(n).state == RAFT_LEADER ? raft_membership(n->raft)->index : 0;
     struct mesh mesh;
 
-    if (index && index != n->link_reports.told_core) {
+    if (index && index != n->link_reports.core_mesh_index) {
         link_reports_mesh(n, &mesh);
         raft_set_mesh(n->raft, &mesh);
     }
-    n->link_reports.told_core = index;
+    n->link_reports.core_mesh_index = index;
 }
 
 /* ---- Members that are cut off from the leader ---- */
 
 /* Returns true if the member is silent because a link between it and this leader is missing.
  * Silence alone is not enough, because a frozen process is silent while all its links stay up. */
-static bool is_stranded(const struct node *n, const struct mesh *told, raft_id id)
+static bool is_stranded(const struct node *n, const struct mesh *reported, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
 
     return contact_silent_ms(n, id, n->now) &&
-           (!(peer && peer->up) || mesh_lacks(told, MESH_LASTING, id, n->config.raft.id));
+           (!(peer && peer->up) || mesh_lacks(reported, MESH_LASTING, id, n->config.raft.id));
 }
 
 /* Compares the voter's links with this leader's. The last report of a cut-off member is old, so
@@ -211,18 +211,18 @@ struct link_gain link_reports_gain(const struct node *n, raft_id voter)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     struct link_gain gain = {.voter = voter};
-    struct mesh told;
+    struct mesh reported;
 
-    mesh_as_told(n, &told);
+    mesh_as_reported(n, &reported);
     for (uint32_t i = 0; i < m->members_count; i++) {
         const raft_id id = m->members[i].id;
 
         if (id == n->config.raft.id || membership_is_invitation(&m->members[i].store)) {
             continue;
         }
-        const bool is_lost = is_stranded(n, &told, id);
-        const bool is_linked = !mesh_lacks(&told, MESH_NOW, voter, id) &&
-                               !mesh_lacks(&told, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
+        const bool is_lost = is_stranded(n, &reported, id);
+        const bool is_linked = !mesh_lacks(&reported, MESH_NOW, voter, id) &&
+                               !mesh_lacks(&reported, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
         if (!is_lost && !is_linked) {
             return (struct link_gain){.loses_one = true};
         }

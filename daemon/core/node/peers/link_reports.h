@@ -16,7 +16,7 @@ struct link_reports {
     struct link_report rows[RAFT_MEMBERS_MAX];
     uint32_t count;
     /* index of the membership for which the core has the mesh; 0 if the mesh has changed since */
-    raft_index told_core;
+    raft_index core_mesh_index;
 };
 
 struct link_gain {
@@ -28,7 +28,7 @@ struct link_gain {
 
 /* Returns this node's missing links, for its request to the leader. The last argument is the
  * leader's last report, or NULL. */
-struct peer_links link_reports_own(struct node *n, const struct peer_progress *told);
+struct peer_links link_reports_own(struct node *n, const struct peer_progress *reported);
 void link_reports_take(struct node *n, raft_id id, const struct peer_links *links);
 struct peer_links link_reports_of(const struct node *n, raft_id id);
 /* Returns true if the member `from` has reported its link to `to` as up (if `is_up`) or as down (if

@@ -91,7 +91,7 @@ static uint64_t lowest_in(const char *list, uint64_t after, uint64_t lowest)
 
 /* Returns the lowest id above `after` that any member reports as lost and running, or 0. Findings
  * of members that are down are outdated, and are skipped. */
-static raft_id next_told(const struct node *n, raft_id after)
+static raft_id next_reported_id(const struct node *n, raft_id after)
 {
     const struct peer_finding *f;
     uint64_t lowest = UINT64_MAX;
@@ -110,7 +110,7 @@ uint32_t node_lost_members(const struct node *n, raft_id ids[RAFT_MEMBERS_MAX])
 {
     uint32_t count = 0;
 
-    for (raft_id id = 0; count < RAFT_MEMBERS_MAX && (id = next_told(n, id)) != 0;) {
+    for (raft_id id = 0; count < RAFT_MEMBERS_MAX && (id = next_reported_id(n, id)) != 0;) {
         ids[count++] = id;
     }
     return count;

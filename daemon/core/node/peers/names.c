@@ -223,7 +223,7 @@ void names_note_change(struct node *n, const struct peer_change *change)
     }
 }
 
-void names_tell(const struct node *n, const struct raft_member *member, struct peer_binding *out)
+void names_fill_binding(const struct node *n, const struct raft_member *member, struct peer_binding *out)
 {
     const struct peer_name *name = name_of(&n->names, member);
     const struct node_peer *peer = peer_of(n, member);

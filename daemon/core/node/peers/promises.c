@@ -25,7 +25,7 @@ bool promises_is_late(const struct node *n, raft_id from, const struct peer_msg 
 
 /* Returns true if the term in `m` is durable on its sender. Pre-votes and granted pre-votes name a
  * term that no node has entered yet. */
-static bool tells_its_term(const struct raft_msg *m)
+static bool has_durable_term(const struct raft_msg *m)
 {
     return m->type != RAFT_MSG_PRE_VOTE && (m->type != RAFT_MSG_PRE_VOTE_REPLY || m->reject);
 }
@@ -62,7 +62,7 @@ void promises_note(struct node *n, const struct raft_msg *m)
     raft_index index = durable_index(m);
     const struct raft_view view = view_of(n);
 
-    if (!peer || !tells_its_term(m) || m->term < peer->seen.term || !uuid_is_set(&view.cluster) ||
+    if (!peer || !has_durable_term(m) || m->term < peer->seen.term || !uuid_is_set(&view.cluster) ||
         !uuid_equal(&m->cluster, &view.cluster) || m->to != n->config.raft.id) {
         return;
     }
@@ -90,7 +90,7 @@ void promises_meet(struct node *n, struct node_peer *peer, const struct peer_hel
     }
 }
 
-void promises_tell(const struct node *n, struct peer_binding *binding)
+void promises_fill_binding(const struct node *n, struct peer_binding *binding)
 {
     const struct node_peer *peer = known_find(n, binding->id);
 

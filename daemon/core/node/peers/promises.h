@@ -23,7 +23,7 @@ void promises_note(struct node *n, const struct raft_msg *m);
  * Otherwise our next hello reminds it of them. */
 void promises_meet(struct node *n, struct node_peer *peer, const struct peer_hello *hello);
 /* Adds to a binding in our hello what we remember of that member's promises. */
-void promises_tell(const struct node *n, struct peer_binding *binding);
+void promises_fill_binding(const struct node *n, struct peer_binding *binding);
 /* Stops this process if the sender remembers promises of ours that our data directory did not hold
  * at the start. */
 void promises_judge(struct node *n, const struct peer_hello *hello);

@@ -29,7 +29,7 @@ static bool proves_removal(const struct node *n, const struct peer_refusal *refu
  * know of the removal before this node has the log up to it. Their refusals are ignored while the
  * leader sends that log, because it shows which of the clients' writes were applied. If the leader
  * is silent, the next refusal counts. */
-static bool is_told_by_leader(const struct node *n, raft_id refuser)
+static bool has_other_live_leader(const struct node *n, raft_id refuser)
 {
     const struct raft_view view = view_of(n);
 
@@ -61,7 +61,7 @@ static bool is_split(const struct node *n)
 
 bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
-    if (!proves_removal(n, refusal) || is_told_by_leader(n, peer) || is_split(n)) {
+    if (!proves_removal(n, refusal) || has_other_live_leader(n, peer) || is_split(n)) {
         return false;
     }
     n->refusals.removed_at = refusal->index;

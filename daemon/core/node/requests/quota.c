@@ -55,8 +55,8 @@ static bool is_full(uint64_t used, uint64_t limit)
 
 bool node_quota_is_full(const struct node *n, struct buf *why)
 {
-    bool is_told = n->quota.term && n->quota.term == state_term(n->state);
-    uint64_t quota = is_told ? n->quota.bytes : n->config.state_bytes_max;
+    bool is_reported = n->quota.term && n->quota.term == state_term(n->state);
+    uint64_t quota = is_reported ? n->quota.bytes : n->config.state_bytes_max;
     uint64_t used = state_bytes(n->state);
 
     if (!is_full(used, quota)) {

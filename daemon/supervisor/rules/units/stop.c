@@ -19,7 +19,7 @@ static void begin_round(const struct turn *x)
 {
     x->a->stop.is_judged = false;
     UNIT_GROUP_EACH (x->t, s) {
-        s->told_at = 0;
+        s->stop_sent_at = 0;
         s->resists = false;
     }
 }
@@ -43,14 +43,14 @@ static bool is_left(const struct unit_group *t, const struct slot *s)
            (s->may_run || !unit_is_down(u) || u->has_processes || unit_has_failed_to_stop(u));
 }
 
-static bool is_untold(const struct unit_group *t, const struct slot *s)
+static bool needs_stop_command(const struct unit_group *t, const struct slot *s)
 {
-    return is_left(t, s) && !s->told_at;
+    return is_left(t, s) && !s->stop_sent_at;
 }
 
-static bool is_untold_work(const struct unit_group *t, const struct slot *s)
+static bool is_work_to_stop(const struct unit_group *t, const struct slot *s)
 {
-    return is_untold(t, s) && !s->is_handler;
+    return needs_stop_command(t, s) && !s->is_handler;
 }
 
 /* Returns the first unit in the stop order that is not down yet, or NULL. */
@@ -61,7 +61,7 @@ static struct slot *find_left(const struct turn *x)
 
 /* ---- A round ---- */
 
-static void tell(const struct turn *x, enum unit_report_type news, const char *id, const char *what)
+static void report_progress(const struct turn *x, enum unit_report_type news, const char *id, const char *what)
 {
     if (x->a->stop.is_ordered) {
         (void)turn_report(x, news, "%s%s", id, what);
@@ -80,9 +80,9 @@ static bool awaits_leftovers(const struct turn *x)
 
     UNIT_GROUP_EACH (x->t, s) {
         const bool is_awaited =
-            s->told_at && s->unit.has_processes && x->now < s->told_at + 2 * (mono_ms)LEFTOVERS_MS;
+            s->stop_sent_at && s->unit.has_processes && x->now < s->stop_sent_at + 2 * (mono_ms)LEFTOVERS_MS;
 
-        s->is_picked = is_awaited && x->now >= s->told_at + LEFTOVERS_MS;
+        s->is_picked = is_awaited && x->now >= s->stop_sent_at + LEFTOVERS_MS;
         kills |= s->is_picked;
         waits |= is_awaited;
     }
@@ -136,10 +136,10 @@ static bool stop_next(const struct turn *x)
         return false;
     }
     const struct slot *first =
-        order_pick_stop(x->t, spares_handlers(x) ? is_untold_work : is_untold);
+        order_pick_stop(x->t, spares_handlers(x) ? is_work_to_stop : needs_stop_command);
 
     if (first && !x->a->stop.is_stuck) {
-        tell(x, UNIT_REPORT_STOPPING, first->unit.id, " has not stopped");
+        report_progress(x, UNIT_REPORT_STOPPING, first->unit.id, " has not stopped");
     }
     if (first && first->is_handler && x->a->stop.handlers_at && !x->a->stop.resists_since) {
         TURN_WARN(x, "%s has not ended by itself, so it is stopped", first->unit.id);
@@ -156,7 +156,7 @@ void stop_take(const struct turn *x, enum unit_action action)
         const struct retry pace = x->a->look;
 
         UNIT_GROUP_EACH (x->t, s) {
-            s->told_at = s->is_picked ? x->now : s->told_at;
+            s->stop_sent_at = s->is_picked ? x->now : s->stop_sent_at;
             s->resists |= s->is_picked && x->in->has_failed && unit_is(&s->unit, ".mount");
         }
         turn_outdate(x);
@@ -181,7 +181,7 @@ static bool is_stuck(const struct turn *x)
     return p->is_stuck;
 }
 
-static void tell_stuck(const struct turn *x, const struct unit *u)
+static void report_stuck(const struct turn *x, const struct unit *u)
 {
     const struct unit_stop_state *p = &x->a->stop;
     char why[UNIT_WHY_SIZE];
@@ -196,7 +196,7 @@ static void tell_stuck(const struct turn *x, const struct unit *u)
                    : u->job[0]      ? ", and has a job"
                                     : "");
     }
-    tell(x, UNIT_REPORT_STUCK, why, "");
+    report_progress(x, UNIT_REPORT_STUCK, why, "");
 }
 
 static void mind_users(const struct turn *x, const struct slot *mount)
@@ -272,9 +272,9 @@ static void judge(const struct turn *x)
     }
     p->is_judged = true;
     if (is_stuck(x)) {
-        tell_stuck(x, &left->unit);
+        report_stuck(x, &left->unit);
     }
-    if (unit_is(&left->unit, ".mount") && left->told_at) {
+    if (unit_is(&left->unit, ".mount") && left->stop_sent_at) {
         mind_users(x, left);
     }
 }
@@ -290,7 +290,7 @@ void stop_work(const struct turn *x)
         turn_do(x, UNIT_ACTION_KILL);
     }
     if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] && is_stuck(x)) {
-        tell(x, UNIT_REPORT_STUCK, a->silence, "");
+        report_progress(x, UNIT_REPORT_STUCK, a->silence, "");
     }
     if (p->is_judged && a->has_news) {
         begin_round(x);
@@ -312,8 +312,8 @@ mono_ms stop_due(const struct unit_machine *a, mono_ms now)
     mono_ms due = mono_later(p->kill_at, p->sweep_at);
 
     UNIT_GROUP_EACH (&a->group, s) {
-        if (s->told_at && s->unit.has_processes && now < s->told_at + 2 * (mono_ms)LEFTOVERS_MS) {
-            due = mono_earlier(due, mono_later(s->told_at + LEFTOVERS_MS, now + SWEEP_MS));
+        if (s->stop_sent_at && s->unit.has_processes && now < s->stop_sent_at + 2 * (mono_ms)LEFTOVERS_MS) {
+            due = mono_earlier(due, mono_later(s->stop_sent_at + LEFTOVERS_MS, now + SWEEP_MS));
         }
     }
     return mono_earlier(due, p->handlers_at > now ? p->handlers_at : UINT64_MAX);

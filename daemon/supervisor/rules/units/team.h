@@ -37,7 +37,7 @@ struct slot {
     bool has_run;     /* it was started or seen running, and has not been seen down since */
     bool is_start_pending;     /* its gate may have skipped a start, so that start is repeated */
     uint64_t runs;    /* needs_runs() when `has_run` was last set */
-    mono_ms told_at;  /* when it was asked to stop in this round; or 0 */
+    mono_ms stop_sent_at;  /* when it was asked to stop in this round; or 0 */
     bool resists;     /* it is a mount, and systemctl has failed to stop it in this round */
     struct life life;
 

@@ -125,7 +125,7 @@ static void all_members_know_the_hosts(void **state)
     assert_true(node_member_host(g->nodes[3], 2).is_drained);
     rig_restart(g, 2); /* it reports nothing until node_set_drained() */
     rig_run(g, 600);
-    assert_false(node_member_host(g->nodes[1], 2).is_told);
+    assert_false(node_member_host(g->nodes[1], 2).is_reported);
 }
 
 /* ---- It moves ---- */

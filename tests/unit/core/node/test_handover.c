@@ -205,7 +205,7 @@ static void claims_of_clients_delay_the_successors_claim(void **state)
     struct node_public p = rig_public(&g, 1);
     assert_true(p.is_leader);
     mono_ms until = g.now + p.lease_remaining_ms;
-    node_claim_told(g.nodes[1]);
+    node_claim_issued(g.nodes[1]);
     assert_code(hand_over_at_once(&g, 1, 2), 0);
     mono_ms took = g.now;
     p = rig_public(&g, 2);
@@ -319,7 +319,7 @@ static void other_claims_still_delay_the_successor(void **state)
 
     settle(&g, 3, 3);
     mono_ms until = g.now + rig_public(&g, 1).lease_remaining_ms;
-    node_claim_told(g.nodes[1]);
+    node_claim_issued(g.nodes[1]);
     node_claim_held(g.nodes[1]);
     assert_code(hand_over_at_once(&g, 1, 2), 0);
     release(&g, 1);
@@ -360,7 +360,7 @@ static void claims_are_passed_on(void **state)
 
     settle(&g, 3, 3);
     mono_ms until = g.now + rig_public(&g, 1).lease_remaining_ms;
-    node_claim_told(g.nodes[1]);
+    node_claim_issued(g.nodes[1]);
     assert_code(hand_over_at_once(&g, 1, 2), 0);
     assert_code(hand_over(&g, 1, 3), 0);
     assert_true(g.now < until);
@@ -383,7 +383,7 @@ static void claims_that_are_passed_on_do_not_get_longer(void **state)
     settle(&g, 3, 3);
     mono_ms claim = raft_claim_remaining(node_raft(g.nodes[1]), g.now);
     mono_ms until = g.now + (claim * 10 + 7) / 8;
-    node_claim_told(g.nodes[1]);
+    node_claim_issued(g.nodes[1]);
     for (int i = 0; i < 20; i++) {
         raft_id next = leader % 3 + 1;
         assert_code(hand_over_at_once(&g, leader, next), 0);

@@ -530,7 +530,7 @@ static void test_entries_that_are_applied_again_count_once(void **state)
     enter("m", 3); /* after the file was written */
     assert_string_equal(changes("m"),
                         "10 1 acquired, 20 2 died 0+0, 30 - died, 45 3 acquired 15+0");
-    assert_int_equal(record("m")->log->holders + record("m")->log->untold, 0);
+    assert_int_equal(record("m")->log->holders + record("m")->log->unlogged, 0);
     buf_done(&file);
 }
 
@@ -706,13 +706,13 @@ static void test_a_flapping_lock_ends_with_its_last_change(void **state)
     (void)state;
     for (int i = 0; i < 500; i++) {
         run_for("flaps", 1, LOCK_END_DIED);
-        lock_news_tell(&news, &h, now, count_line, &t);
+        lock_news_log(&news, &h, now, count_line, &t);
     }
     run_for("other", 1, LOCK_END_DIED);
-    lock_news_tell(&news, &h, now, count_line, &t);
+    lock_news_log(&news, &h, now, count_line, &t);
     assert_int_equal(t.lines, LOCK_NEWS_BURST);
     assert_int_equal(t.all_lines, LOCK_NEWS_BURST + 2);
-    lock_news_tell(&news, &h, lock_news_due(&news, &h), count_line, &t);
+    lock_news_log(&news, &h, lock_news_due(&news, &h), count_line, &t);
     assert_int_equal(t.changes, 1000);
     assert_int_equal(t.last_ms, 500);
     assert_true(lock_news_due(&news, &h) == UINT64_MAX);
@@ -727,15 +727,15 @@ static void test_busy_scripts_do_not_hide_a_service(void **state)
     (void)state;
     for (unsigned i = 0; i < 2000; i++) {
         run_for(numbered(i), 0, LOCK_END_RELEASED);
-        lock_news_tell(&news, &h, now, count_line, &t);
+        lock_news_log(&news, &h, now, count_line, &t);
     }
     assert_int_equal(t.all_lines, LOCK_NEWS_ALL_BURST);
     three_changes();
-    lock_news_tell(&news, &h, now, count_line, &t);
+    lock_news_log(&news, &h, now, count_line, &t);
     assert_int_equal(t.lines, 3);
     while (lock_news_due(&news, &h) != UINT64_MAX) {
         now = mono_later(lock_news_due(&news, &h), now);
-        lock_news_tell(&news, &h, now, count_line, &t);
+        lock_news_log(&news, &h, now, count_line, &t);
         left_out += lock_news_left_out(&news, &h, now);
     }
     assert_int_equal(t.all_changes + left_out, 2 * 2000 + 3);

@@ -14,7 +14,7 @@ static uint32_t gap_of_sidecars(struct rig *g)
 
         for (raft_id id = 1; id <= g->count; id++) {
             claims += rig_public(g, id).is_leader;
-            node_claim_told(g->nodes[id]);
+            node_claim_issued(g->nodes[id]);
         }
         assert_in_range(claims, 0, 1);
         gap_ms += claims == 0;
@@ -49,7 +49,7 @@ static void begin_to_wait(struct rig *g, mono_ms timeout)
 {
     const struct peer_change c = change_of(PEER_CHANGE_TRANSFER, 2);
 
-    node_claim_told(g->nodes[1]);
+    node_claim_issued(g->nodes[1]);
     rig_change(g, 3, 900, &c, timeout);
     rig_run(g, 50);
 }
@@ -241,7 +241,7 @@ static void a_hand_over_waits_for_the_first_rank(void **state)
         assert_int_equal(node_application_begin(g->nodes[1], &own), 0);
         assert_int_equal(node_application_begin(g->nodes[table[i].other_on], &other), 0);
         node_set_grace(g->nodes[1], 20000);
-        node_claim_told(g->nodes[1]);
+        node_claim_issued(g->nodes[1]);
         rig_change(g, 1, 900, &c, 10000);
         rig_run(g, 50);
         assert_false(node_is_outranked(g->nodes[1], &own, has_rights));

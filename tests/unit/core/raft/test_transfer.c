@@ -60,8 +60,8 @@ static void the_remaining_time_of_claims_is_passed_on(void **state)
         struct rig g;
 
         rig_lead(&g);
-        raft_claim_told(g.r, g.now + table[i].told);
-        raft_claim_told(g.r, g.now + table[i].told / 2); /* an earlier end changes nothing */
+        raft_claim_issued(g.r, g.now + table[i].told);
+        raft_claim_issued(g.r, g.now + table[i].told / 2); /* an earlier end changes nothing */
         g.now += table[i].later;
         assert_int_equal(ask(&g, 2), 0);
         assert_int_equal(sent(&g, RAFT_MSG_TIMEOUT_NOW).hold_ms, table[i].hold);
@@ -170,7 +170,7 @@ static void released_claims_shorten_the_wait(void **state)
         struct rig g;
 
         rig_lead(&g);
-        raft_claim_told(g.r, table[i].told ? g.now + table[i].told : 0);
+        raft_claim_issued(g.r, table[i].told ? g.now + table[i].told : 0);
         raft_claim_held(g.r, table[i].held ? g.now + table[i].held : 0);
         assert_int_equal(ask(&g, 2), 0);
         struct raft_msg given = sent(&g, RAFT_MSG_TIMEOUT_NOW);
@@ -206,7 +206,7 @@ static void claims_released_before_a_hand_over_are_not_passed_on(void **state)
     release(&g); /* nothing was held */
     raft_claim_held(g.r, g.now + 400);
     raft_claim_held(g.r, g.now + 200); /* an earlier end changes nothing */
-    raft_claim_told(g.r, g.now + 100);
+    raft_claim_issued(g.r, g.now + 100);
     release(&g);
     assert_int_equal(g.fx.msgs_count, 0);
     assert_int_equal(ask(&g, 2), 0);

@@ -10,11 +10,11 @@
 
 struct peer_host sample_host(struct prng *p)
 {
-    struct peer_host host = {.is_told = prng_chance(p, 700000)};
+    struct peer_host host = {.is_reported = prng_chance(p, 700000)};
 
-    host.is_drained = host.is_told && prng_chance(p, 500000);
-    host.has_exec = host.is_told && prng_chance(p, 500000);
-    if (host.is_told) {
+    host.is_drained = host.is_reported && prng_chance(p, 500000);
+    host.has_exec = host.is_reported && prng_chance(p, 500000);
+    if (host.is_reported) {
         for (uint32_t rank = 0; rank < APPLICATION_RANKS; rank++) {
             host.applications[rank] = (uint32_t)sample_number(p);
         }
@@ -149,9 +149,9 @@ void assert_problems_equal(const struct peer_problems *a, const struct peer_prob
 
 struct peer_links sample_links(struct prng *p)
 {
-    struct peer_links links = {.is_told = prng_chance(p, 700000)};
+    struct peer_links links = {.is_reported = prng_chance(p, 700000)};
 
-    if (links.is_told) {
+    if (links.is_reported) {
         links.membership = sample_number(p);
         links.count = (uint16_t)prng_range(p, 0, PEER_LINKS_MAX + 1);
         links.lasting = (1U << links.count) - (1U << prng_range(p, 0, links.count + 1U));

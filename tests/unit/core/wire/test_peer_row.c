@@ -99,7 +99,7 @@ static void enlarge(struct peer_progress *p, uint32_t at)
     p->members[at].id = UINT32_MAX - at;
     p->members[at].match = p->members[at].contact_ms = p->members[at].silent_ms = INT64_MAX;
     p->members[at].links =
-        (struct peer_links){.is_told = true, .membership = INT64_MAX, .count = PEER_LINKS_MAX};
+        (struct peer_links){.is_reported = true, .membership = INT64_MAX, .count = PEER_LINKS_MAX};
     memset(p->members[at].links.ids, 0xff, sizeof p->members[at].links.ids);
     p->members[at].host = (struct peer_host){true, true, true, {~0U, ~0U, ~0U}, ~0U, ~0U, ~0U};
     p->members[at].verdict = (struct peer_verdict){VOTER_BETTER, ~0U, ~0U};

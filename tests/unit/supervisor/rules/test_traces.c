@@ -113,7 +113,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .consulted = number(line, "consulted=", 0),
         .began = EPOCH + number(line, "began=", 0),
         .is_starting = has(line, "starting"),
-        .is_told = has(line, "told"),
+        .prints_own_messages = has(line, "told"),
         .was_killed = has(line, "killed"),
         .is_recorded = has(line, "recorded"),
         .trouble = {.code = code,
