@@ -52,7 +52,7 @@ static uid_t login_user(void)
     return id;
 }
 
-static void look_up(void *job)
+static void lookup_users(void *job)
 {
     struct users *u = job;
 
@@ -71,7 +71,7 @@ static void name_user(char *out, size_t size)
     for (int i = 0; i < USERS; i++) {
         (void)snprintf(u.accounts[i].name, sizeof u.accounts[i].name, "uid %u", u.ids[i]);
     }
-    (void)thread_call_within(AUDIT_TIMEOUT_MS, "raftctl-user", look_up, &u, sizeof u);
+    (void)thread_call_within(AUDIT_TIMEOUT_MS, "raftctl-user", lookup_users, &u, sizeof u);
     (void)snprintf(out, size, "%.32s%s%.28s", u.accounts[LOGIN].name, is_other ? " as " : "",
                    is_other ? u.accounts[EFFECTIVE].name : "");
     utf8_make_printable(out, strlen(out));

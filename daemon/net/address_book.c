@@ -60,7 +60,7 @@ void address_book_put(struct address_book *book, const struct host_port *name,
                       const struct address_list *list)
 {
     if (!book ||
-        address_list_look_up(&(struct address_list){0}, name->host, 0, AI_NUMERICHOST) == 0) {
+        address_list_resolve(&(struct address_list){0}, name->host, 0, AI_NUMERICHOST) == 0) {
         return;
     }
     const uint32_t i = find(book, name);
@@ -108,7 +108,7 @@ static void take_line(struct address_book *book, char *line)
         return;
     }
     while (line) {
-        (void)address_list_look_up(&list, strsep(&line, " "), name.port, AI_NUMERICHOST);
+        (void)address_list_resolve(&list, strsep(&line, " "), name.port, AI_NUMERICHOST);
     }
     address_book_put(book, &name, &list);
 }

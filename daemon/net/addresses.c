@@ -46,7 +46,7 @@ void address_list_add(struct address_list *list, const union ip_address *a)
     }
 }
 
-int address_list_look_up(struct address_list *list, const char *host, uint16_t port, int flags)
+int address_list_resolve(struct address_list *list, const char *host, uint16_t port, int flags)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = flags};
     struct addrinfo *found = NULL;

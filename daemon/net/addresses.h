@@ -30,6 +30,6 @@ bool address_list_has(const struct address_list *list, const union ip_address *a
 void address_list_add(struct address_list *list, const union ip_address *a);
 /* Resolves `host` with the system's resolver, and appends its addresses to the list. Blocks unless
  * `flags` has AI_NUMERICHOST. Returns 0, or an error of getaddrinfo(). */
-int address_list_look_up(struct address_list *list, const char *host, uint16_t port, int flags);
+int address_list_resolve(struct address_list *list, const char *host, uint16_t port, int flags);
 
 #endif

@@ -610,7 +610,7 @@ static void link_resolved(void *arg, const struct resolver_answer *answer)
     link_plan_recheck(l);
 }
 
-static void link_look_up(struct link *l)
+static void link_resolve(struct link *l)
 {
     if (!l->request) {
         l->request = resolver_ask(l->net->resolver, &l->name, link_resolved, l);
@@ -625,7 +625,7 @@ void link_dial(struct link *l)
         return;
     }
     link_begin_attempt(l);
-    link_look_up(l);
+    link_resolve(l);
     if (l->request) { /* NULL: it was answered, and the state has changed */
         link_arm(l, !recall_is_possible(l) ? NET_RESOLVE_MS : l->is_urgent ? 0 : NET_RECALL_MS);
     }
@@ -653,7 +653,7 @@ static void link_timer(evutil_socket_t fd, short what, void *arg)
     } else if (l->state == LINK_RESOLVING) {
         link_use_answer(l);
     } else if (l->state == LINK_UP) {
-        link_look_up(l);
+        link_resolve(l);
     } else {
         link_repeat_lost_dial(l);
     }

@@ -17,7 +17,7 @@
 
 enum {
     LISTENER_BACKLOG = 128,
-    LOOK_UP_MS = 2000, /* for a host whose last addresses are known */
+    RESOLVE_MS = 2000, /* for a host whose last addresses are known */
 };
 
 static struct address_book *book; /* NULL: nothing is remembered */
@@ -141,17 +141,17 @@ static int listener_socket(const union ip_address *at, int type, uint32_t user_t
     return fd;
 }
 
-struct look_up {
+struct resolve_job {
     struct host_port address;
     struct address_list list;
     int code; /* of getaddrinfo() */
 };
 
-static void look_up(void *job)
+static void run_resolve_job(void *job)
 {
-    struct look_up *l = job;
+    struct resolve_job *l = job;
 
-    l->code = address_list_look_up(&l->list, l->address.host, l->address.port, 0);
+    l->code = address_list_resolve(&l->list, l->address.host, l->address.port, 0);
 }
 
 static bool has_own_address(const struct address_list *list)
@@ -176,12 +176,12 @@ static int find_addresses(const struct host_port *address, const char *option,
 {
     const struct address_list last = address_book_get(book, address);
     const bool can_recall = has_own_address(&last);
-    struct look_up found = {.address = *address, .code = EAI_AGAIN};
+    struct resolve_job found = {.address = *address, .code = EAI_AGAIN};
 
     if (can_recall) {
-        (void)thread_call_within(LOOK_UP_MS, "raftd-name", look_up, &found, sizeof found);
+        (void)thread_call_within(RESOLVE_MS, "raftd-name", run_resolve_job, &found, sizeof found);
     } else {
-        look_up(&found);
+        run_resolve_job(&found);
     }
     if (!can_recall || found.code == 0) {
         *out = found.list;
@@ -391,7 +391,7 @@ bool listener_client_is_local(int fd)
 bool listener_would_be_local(const struct host_port *address)
 {
     struct address_list list = {0};
-    bool is_local = address_list_look_up(&list, address->host, 0, 0) == 0;
+    bool is_local = address_list_resolve(&list, address->host, 0, 0) == 0;
 
     for (uint32_t i = 0; i < list.count; i++) {
         is_local = is_local && is_loopback(&list.items[i]);
@@ -434,10 +434,10 @@ bool listener_would_miss(const struct host_port *listen, const char *address, bo
     struct host_port to;
 
     if (units_parse_host_port(address, &to) ||
-        address_list_look_up(&owns, listen->host, 0, flags)) {
+        address_list_resolve(&owns, listen->host, 0, flags)) {
         return false;
     }
-    bool misses = address_list_look_up(&all, to.host, 0, flags) == 0;
+    bool misses = address_list_resolve(&all, to.host, 0, flags) == 0;
     for (const union ip_address *a = all.items; a < all.items + all.count; a++) {
         /* Other hosts do not resolve the name of this one to 127.0.1.1. */
         const bool is_unknown = is_loopback(a) && !units_is_loopback(address);
@@ -451,7 +451,7 @@ int listener_try(const struct host_port *address, int type)
 {
     struct address_list list = {0};
 
-    if (address_list_look_up(&list, address->host, address->port, AI_NUMERICHOST)) {
+    if (address_list_resolve(&list, address->host, address->port, AI_NUMERICHOST)) {
         return 0;
     }
     const int fd = listener_socket(&list.items[0], type, 0);

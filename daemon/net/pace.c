@@ -70,7 +70,7 @@ static void sample(struct pace *p, const struct pace_sight *sight)
     p->acked = sight->acked;
 }
 
-size_t pace_look(struct pace *p, const struct pace_sight *sight)
+size_t pace_update(struct pace *p, const struct pace_sight *sight)
 {
     p->out_max = sight->out;
     if (p->is_short && p->since_us) {
@@ -94,7 +94,7 @@ size_t pace_allowed(struct pace *p, int fd)
     if (ioctl(fd, SIOCOUTQ, &out) || getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size)) {
         return SIZE_MAX; /* not a TCP socket */
     }
-    return pace_look(p, &(struct pace_sight){.now_us = mono_now_us(),
+    return pace_update(p, &(struct pace_sight){.now_us = mono_now_us(),
                                              .acked = info.tcpi_bytes_acked,
                                              .out = (size_t)out,
                                              .trip_us = info.tcpi_min_rtt});

@@ -50,6 +50,6 @@ struct pace_sight {
 };
 /* Updates the window from the kernel's figures, and returns how many bulk bytes may be written now.
  * This is pace_allowed() without the system calls. */
-size_t pace_look(struct pace *p, const struct pace_sight *sight);
+size_t pace_update(struct pace *p, const struct pace_sight *sight);
 
 #endif

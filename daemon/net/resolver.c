@@ -64,7 +64,7 @@ static void *lookup_run(void *arg)
     struct lookup_result result = {0};
 
     shorten_server_wait();
-    result.code = address_list_look_up(&result.list, job->host, 0, 0);
+    result.code = address_list_resolve(&result.list, job->host, 0, 0);
     (void)!write(job->fd, &result, sizeof result);
     fd_close(job->fd);
     mem_free(job);
@@ -174,7 +174,7 @@ struct resolver_request *resolver_ask(struct resolver *r, const struct host_port
 {
     struct resolver_answer answer = {0};
 
-    if (address_list_look_up(&answer.list, name->host, name->port, AI_NUMERICHOST) == 0) {
+    if (address_list_resolve(&answer.list, name->host, name->port, AI_NUMERICHOST) == 0) {
         cb(arg, &answer);
         return NULL;
     }

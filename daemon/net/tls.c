@@ -20,7 +20,7 @@ struct tls {
     struct tls_context *context;
     int fd;
     enum tls_end end;
-    bool looked; /* the first byte was checked, and is TLS */
+    bool is_head_checked; /* the first byte was checked, and is TLS */
     bool plain;
     bool foreign;
     struct peer_signs signs;
@@ -210,7 +210,7 @@ static int refuse_error(struct tls *t, unsigned long error)
     case SSL_R_NO_APPLICATION_PROTOCOL:
         return refuse(t, words_of(t)->alpn, "");
     case SSL_R_WRONG_VERSION_NUMBER:
-        if (!t->looked) { /* its answer came before the check of the first byte */
+        if (!t->is_head_checked) { /* its answer came before the check of the first byte */
             return refuse_plain(t);
         }
         break;
@@ -257,11 +257,11 @@ static bool is_record(const uint8_t *head, size_t size)
 
 /* Peeks at the first bytes before OpenSSL reads them. Returns 0 if they are TLS, -RD_ETLS if they
  * are not, and -EAGAIN if none has arrived. */
-static int look(struct tls *t)
+static int check_first_bytes(struct tls *t)
 {
     uint8_t head[3];
 
-    if (t->looked) {
+    if (t->is_head_checked) {
         return 0;
     }
     ssize_t n = recv(t->fd, head, sizeof head, MSG_PEEK);
@@ -271,7 +271,7 @@ static int look(struct tls *t)
     if (n > 0 && !is_record(head, (size_t)n)) {
         return refuse_plain(t);
     }
-    t->looked = n > 0;
+    t->is_head_checked = n > 0;
     return 0;
 }
 
@@ -279,14 +279,14 @@ static int look(struct tls *t)
  * does. Returns -RD_ETLS if we dialled, and -ECONNRESET otherwise. */
 static int end_of_handshake(struct tls *t)
 {
-    t->plain = t->end == TLS_DIALS && !t->looked;
+    t->plain = t->end == TLS_DIALS && !t->is_head_checked;
     (void)refuse(t, "closed the connection during the TLS handshake; has it [tls] set?", "");
     return t->end == TLS_DIALS ? -RD_ETLS : -ECONNRESET;
 }
 
 int tls_handshake(struct tls *t)
 {
-    int code = look(t);
+    int code = check_first_bytes(t);
 
     if (code == -ECONNRESET) {
         return end_of_handshake(t);

@@ -24,7 +24,7 @@ enum {
     FOUND_AGAIN_MS = 60000,
 };
 
-struct look { /* the input and result of the background job */
+struct group_lookup { /* the input and result of the background job */
     char name[sizeof((struct config *)0)->admin_group];
     char *sockets[1 + CONFIG_LIST_MAX]; /* owned */
     uint32_t sockets_count;
@@ -35,8 +35,8 @@ struct look { /* the input and result of the background job */
 
 struct admin_group {
     struct background_job *job;
-    struct look look;
-    mono_ms look_at;       /* when the next lookup begins */
+    struct group_lookup lookup;
+    mono_ms lookup_at;       /* when the next lookup begins */
     mono_ms awaited_until; /* a reload waits for the lookup until then; 0 if none waits */
     bool is_found;         /* if true, `id` is in force */
     gid_t id;
@@ -57,9 +57,9 @@ static void give_socket(const char *path, gid_t group)
 
 /* Resolves the group, and changes the group of the sockets if the gid is new. As for chgrp, the
  * setting is tried as a name first, and then as a number. */
-static void look_up(void *job)
+static void resolve_group(void *job)
 {
-    struct look *l = job;
+    struct group_lookup *l = job;
     struct account group = {0};
     uint64_t number = 0;
 
@@ -91,39 +91,39 @@ static void report_missing(const struct server *s, const char *what, int code)
     s->group->was_reported = true;
 }
 
-static void take_look(struct server *s)
+static void apply_lookup(struct server *s)
 {
     struct admin_group *g = s->group;
 
-    if (g->look.is_new) {
+    if (g->lookup.is_new) {
         g->is_found = true;
-        g->id = g->look.id;
+        g->id = g->lookup.id;
         admin_set_group(s->admin, g->id);
         log_write(s->ready_at ? LOG_NOTICE : LOG_DEBUG, "admin",
                   "found the group of [admin]: its members may change things",
-                  LOG_STR("group", g->look.name), LOG_U64("gid", g->look.id), LOG_END);
-    } else if (!g->look.is_found) {
+                  LOG_STR("group", g->lookup.name), LOG_U64("gid", g->lookup.id), LOG_END);
+    } else if (!g->lookup.is_found) {
         report_missing(s,
                        "the group of [admin] does not exist: only root and raftd's own user may "
                        "change things",
-                       g->look.code);
+                       g->lookup.code);
     }
     /* no reload has asked for another lookup since this one began */
-    if (g->look_at == UINT64_MAX) {
-        g->look_at = s->now + (g->look.is_found ? FOUND_AGAIN_MS : MISSING_AGAIN_MS);
+    if (g->lookup_at == UINT64_MAX) {
+        g->lookup_at = s->now + (g->lookup.is_found ? FOUND_AGAIN_MS : MISSING_AGAIN_MS);
         g->awaited_until = 0;
     }
 }
 
-static void begin_look(struct admin_group *g)
+static void begin_lookup(struct admin_group *g)
 {
-    g->look_at = UINT64_MAX;
+    g->lookup_at = UINT64_MAX;
     background_job_begin(g->job);
 }
 
 /* Lists the Unix sockets whose group has to be changed. Sockets from systemd are left out, because
  * their unit sets the group. */
-static void list_sockets(const struct server *s, struct look *l)
+static void list_sockets(const struct server *s, struct group_lookup *l)
 {
     const struct config_list *api = &s->config->api_listen;
 
@@ -141,12 +141,12 @@ void raftd_group_open(struct server *s)
         return;
     }
     struct admin_group *g = s->group = mem_zalloc(sizeof *g);
-    memcpy(g->look.name, s->config->admin_group, sizeof g->look.name);
-    list_sockets(s, &g->look);
-    g->job = background_job_open(s->base, "raftd-group", look_up, &g->look);
-    begin_look(g);
+    memcpy(g->lookup.name, s->config->admin_group, sizeof g->lookup.name);
+    list_sockets(s, &g->lookup);
+    g->job = background_job_open(s->base, "raftd-group", resolve_group, &g->lookup);
+    begin_lookup(g);
     if (background_job_collect(g->job, START_WAIT_MS)) {
-        take_look(s);
+        apply_lookup(s);
     } else {
         report_missing(s,
                        "the group of [admin] is not known yet: only root and raftd's own user may "
@@ -165,7 +165,7 @@ struct credentials_policy raftd_group_policy(const struct server *s)
 void raftd_group_refresh(struct server *s)
 {
     if (s->group) {
-        s->group->look_at = s->now;
+        s->group->lookup_at = s->now;
         s->group->awaited_until = s->now + BACKGROUND_JOB_HANGS_MS;
         raftd_group_turn(s);
     }
@@ -184,13 +184,13 @@ void raftd_group_turn(struct server *s)
         return;
     }
     if (background_job_collect(g->job, 0)) {
-        take_look(s);
+        apply_lookup(s);
     }
     if (s->now >= g->awaited_until) {
         g->awaited_until = 0;
     }
-    if (s->now >= g->look_at && !background_job_is_busy(g->job)) {
-        begin_look(g);
+    if (s->now >= g->lookup_at && !background_job_is_busy(g->job)) {
+        begin_lookup(g);
     }
 }
 
@@ -202,7 +202,7 @@ mono_ms raftd_group_due(const struct server *s)
         return UINT64_MAX;
     }
     return mono_earlier(g->awaited_until ? g->awaited_until : UINT64_MAX,
-                        background_job_is_busy(g->job) ? UINT64_MAX : g->look_at);
+                        background_job_is_busy(g->job) ? UINT64_MAX : g->lookup_at);
 }
 
 void raftd_group_close(struct server *s)
@@ -210,8 +210,8 @@ void raftd_group_close(struct server *s)
     struct admin_group *g = s->group;
 
     if (g && background_job_close(g->job, BACKGROUND_JOB_HANGS_MS)) {
-        for (uint32_t i = 0; i < g->look.sockets_count; i++) {
-            mem_free(g->look.sockets[i]);
+        for (uint32_t i = 0; i < g->lookup.sockets_count; i++) {
+            mem_free(g->lookup.sockets[i]);
         }
         mem_free(g);
     }

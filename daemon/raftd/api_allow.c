@@ -49,7 +49,7 @@ struct api_allow {
     struct log_limit log_limit;
 };
 
-static void look_up(void *job)
+static void resolve_account(void *job)
 {
     struct lookup *l = job;
 
@@ -209,7 +209,7 @@ mono_ms raftd_allow_due(const struct server *s)
 void raftd_allow_open(struct server *s)
 {
     s->allow = mem_zalloc(sizeof *s->allow);
-    s->allow->job = background_job_open(s->base, "raftd-allow", look_up, &s->allow->lookup);
+    s->allow->job = background_job_open(s->base, "raftd-allow", resolve_account, &s->allow->lookup);
 }
 
 void raftd_allow_close(struct server *s)

@@ -11,9 +11,9 @@
 #include "core/health/certificate.h"
 #include "raftd/internal.h"
 
-enum { LOOK_MS = 2000 };
+enum { POLL_MS = 2000 };
 
-struct cert_look { /* one check of the files, done by the background job */
+struct cert_poll { /* one check of the files, done by the background job */
     char *paths[TLS_CA + 1], *cluster;
     raft_id id;
     struct tls_context *loaded, *loaded_api; /* loaded_api may be NULL */
@@ -51,7 +51,7 @@ static uint64_t stamp_of(char *const paths[TLS_CA + 1])
 
 /* Loads a TLS context from the files of [tls]. Returns NULL on failure, with the reason in
  * `why`. */
-static struct tls_context *load(const struct cert_look *l, const struct tls_context *trust,
+static struct tls_context *load(const struct cert_poll *l, const struct tls_context *trust,
                                 struct buf *why)
 {
     const struct tls_files files = {.cert = l->paths[TLS_CERT],
@@ -66,7 +66,7 @@ static struct tls_context *load(const struct cert_look *l, const struct tls_cont
     return tls_context_new(&files, &x, &which, why) ? NULL : x;
 }
 
-static void compare_files(struct cert_look *l)
+static void compare_files(struct cert_poll *l)
 {
     struct tls_context *x = load(l, NULL, &l->why);
 
@@ -79,7 +79,7 @@ static void compare_files(struct cert_look *l)
 
 /* Loads the certificate and key from the files, combined with the CAs of `old`. Returns NULL if
  * they may not replace those of `old`. */
-static struct tls_context *load_successor(struct cert_look *l, const struct tls_context *old)
+static struct tls_context *load_successor(struct cert_poll *l, const struct tls_context *old)
 {
     struct buf ignored = BUF_INIT;
     struct tls_context *x = load(l, old, &ignored);
@@ -102,7 +102,7 @@ static struct tls_context *load_successor(struct cert_look *l, const struct tls_
     return x;
 }
 
-void raftd_cert_look_run(struct cert_look *l)
+void raftd_cert_poll_run(struct cert_poll *l)
 {
     const uint64_t stamp = stamp_of(l->paths);
 
@@ -180,17 +180,17 @@ int raftd_cert_watch_open(struct server *s)
     return 0;
 }
 
-mono_ms raftd_cert_look_due(const struct server *s)
+mono_ms raftd_cert_poll_due(const struct server *s)
 {
-    return s->certs && !s->stop_wanted ? s->cert_files.look_at : UINT64_MAX;
+    return s->certs && !s->stop_wanted ? s->cert_files.poll_at : UINT64_MAX;
 }
 
-struct cert_look *raftd_cert_look_begin(struct server *s)
+struct cert_poll *raftd_cert_poll_begin(struct server *s)
 {
     const struct config *c = s->config;
-    struct cert_look *l = mem_alloc(sizeof *l);
+    struct cert_poll *l = mem_alloc(sizeof *l);
 
-    *l = (struct cert_look){
+    *l = (struct cert_poll){
         .paths = {mem_strdup(c->tls_cert), mem_strdup(c->tls_key), mem_strdup(c->tls_ca)},
         .cluster = mem_strdup(c->cluster_name),
         .id = c->node_id,
@@ -203,7 +203,7 @@ struct cert_look *raftd_cert_look_begin(struct server *s)
     return l;
 }
 
-static void take_successor(struct server *s, struct cert_look *l)
+static void take_successor(struct server *s, struct cert_poll *l)
 {
     (void)raftd_certs_take(s, l->next, s->config);
     raftd_api_set_certs(s, l->next_api);
@@ -214,11 +214,11 @@ static void take_successor(struct server *s, struct cert_look *l)
                LOG_STR("not_after", show_date(tls_context_times(s->certs).cert_until).text));
 }
 
-static void take_comparison(struct server *s, struct cert_look *l)
+static void take_comparison(struct server *s, struct cert_poll *l)
 {
     struct buf text = BUF_INIT;
 
-    s->cert_files = (struct server_cert_files){.look_at = s->now + LOOK_MS,
+    s->cert_files = (struct server_cert_files){.poll_at = s->now + POLL_MS,
                                                .stamp = l->stamp,
                                                .reloaded_until = l->facts.reloaded_until,
                                                .obstacle = l->obstacle};
@@ -233,7 +233,7 @@ static void take_comparison(struct server *s, struct cert_look *l)
     buf_done(&text);
 }
 
-void raftd_cert_look_take(struct server *s, struct cert_look *l)
+void raftd_cert_poll_take(struct server *s, struct cert_poll *l)
 {
     if (l->next && (l->next_api || !l->loaded_api)) {
         take_successor(s, l);
@@ -244,7 +244,7 @@ void raftd_cert_look_take(struct server *s, struct cert_look *l)
     judge_expiry(s);
 }
 
-void raftd_cert_look_free(struct cert_look *l)
+void raftd_cert_poll_free(struct cert_poll *l)
 {
     if (!l) {
         return;

@@ -24,7 +24,7 @@ struct waiter { /* an open `reload` or `check-config` request */
 struct file_reader {
     struct background_job *job;
     struct raftd_read read;
-    struct cert_look *look; /* if not NULL, the job checks certificates instead of reading */
+    struct cert_poll *cert_poll; /* if not NULL, the job checks certificates instead of reading */
     mono_ms hangs_at;       /* when the read counts as hung; 0 if none runs, or it already does */
     uint32_t views;         /* how many of s->views arrived before the running read */
     bool reload_is_next, check_is_next;
@@ -51,8 +51,8 @@ static void run_job(void *reader)
 {
     struct file_reader *r = reader;
 
-    if (r->look) {
-        raftd_cert_look_run(r->look);
+    if (r->cert_poll) {
+        raftd_cert_poll_run(r->cert_poll);
     } else {
         read_files(&r->read);
     }
@@ -226,27 +226,27 @@ static bool is_read_due(const struct server *s, const struct file_reader *r)
 
 /* ---- Checking the certificate files ---- */
 
-static void begin_look(struct server *s, struct file_reader *r)
+static void begin_cert_poll(struct server *s, struct file_reader *r)
 {
-    r->look = raftd_cert_look_begin(s);
+    r->cert_poll = raftd_cert_poll_begin(s);
     r->hangs_at = s->now + BACKGROUND_JOB_HANGS_MS;
     background_job_begin(r->job);
 }
 
-static void take_look(struct server *s, struct file_reader *r)
+static void finish_cert_poll(struct server *s, struct file_reader *r)
 {
-    raftd_cert_look_take(s, r->look);
-    raftd_cert_look_free(r->look);
-    r->look = NULL;
+    raftd_cert_poll_take(s, r->cert_poll);
+    raftd_cert_poll_free(r->cert_poll);
+    r->cert_poll = NULL;
     r->hangs_at = 0;
 }
 
 /* Returns when the certificate files are to be checked next, or UINT64_MAX. A pending reload goes
  * first, because it may name other files. Other reads do not, because a steady flow of them would
  * leave no time for the check. */
-static mono_ms look_due(const struct server *s, const struct file_reader *r)
+static mono_ms cert_poll_due(const struct server *s, const struct file_reader *r)
 {
-    return background_job_is_busy(r->job) || r->reload_is_next ? UINT64_MAX : raftd_cert_look_due(s);
+    return background_job_is_busy(r->job) || r->reload_is_next ? UINT64_MAX : raftd_cert_poll_due(s);
 }
 
 /* ---- Opening, the turn, and closing ---- */
@@ -266,12 +266,12 @@ void raftd_file_turn(struct server *s)
         queue_reload(s, r);
     }
     if (background_job_collect(r->job, 0)) {
-        (r->look ? take_look : take_read)(s, r);
+        (r->cert_poll ? finish_cert_poll : take_read)(s, r);
     }
     sweep_waiters(s, r);
     r->stop_at = s->now < r->stop_at ? r->stop_at : 0;
-    if (s->now >= look_due(s, r)) {
-        begin_look(s, r);
+    if (s->now >= cert_poll_due(s, r)) {
+        begin_cert_poll(s, r);
     } else if (is_read_due(s, r)) {
         begin_read(s, r);
     } else if (background_job_is_busy(r->job) && s->now >= r->hangs_at) {
@@ -289,7 +289,7 @@ bool raftd_file_delays_stop(const struct server *s)
 mono_ms raftd_file_due(const struct server *s)
 {
     const struct file_reader *r = s->file.reader;
-    mono_ms due = mono_earlier(r->stop_at ? r->stop_at : UINT64_MAX, look_due(s, r));
+    mono_ms due = mono_earlier(r->stop_at ? r->stop_at : UINT64_MAX, cert_poll_due(s, r));
 
     for (uint32_t i = 0; i < r->waiters_count; i++) {
         due = mono_earlier(due, r->waiters[i].until);
@@ -307,7 +307,7 @@ void raftd_file_close(struct server *s)
     buf_done(&s->file.needs_restart);
     if (r && background_job_close(r->job, BACKGROUND_JOB_HANGS_MS)) {
         read_done(&r->read);
-        raftd_cert_look_free(r->look);
+        raftd_cert_poll_free(r->cert_poll);
         mem_free(r->waiters);
         mem_free(r);
     }

@@ -217,7 +217,7 @@ void raftd_certs_update_hello(struct server *s);
 mono_ms raftd_certs_due(const struct server *s);
 
 /* cert_watch.c: the problems of the certificates, and the periodic checks of their files */
-struct cert_look;
+struct cert_poll;
 /* Records the stat() results of the files of [tls], and returns 0. Call it before
  * raftd_certs_open() reads them. */
 int raftd_cert_watch_open(struct server *s);
@@ -225,13 +225,13 @@ int raftd_cert_watch_open(struct server *s);
  * certificates. */
 void raftd_cert_watch_turn(struct server *s);
 /* Returns when the files of [tls] are to be checked next, or UINT64_MAX for never. */
-mono_ms raftd_cert_look_due(const struct server *s);
-struct cert_look *raftd_cert_look_begin(struct server *s);
-void raftd_cert_look_run(struct cert_look *l);
+mono_ms raftd_cert_poll_due(const struct server *s);
+struct cert_poll *raftd_cert_poll_begin(struct server *s);
+void raftd_cert_poll_run(struct cert_poll *l);
 /* Applies the result of a finished check of the files, which may load a renewed certificate. */
-void raftd_cert_look_take(struct server *s, struct cert_look *l);
+void raftd_cert_poll_take(struct server *s, struct cert_poll *l);
 /* Frees a check of the certificate files. `l` may be NULL. */
-void raftd_cert_look_free(struct cert_look *l);
+void raftd_cert_poll_free(struct cert_poll *l);
 
 /* checkpoint.c: the state on disk. Its functions return the same codes as raftd_run(). */
 /* Loads the rows of the state on disk into the node. Call it before the log's entries are

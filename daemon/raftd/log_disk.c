@@ -56,7 +56,7 @@ static enum server_room room_of(const struct server *s, const struct store_space
     if (space->low) {
         return SERVER_ROOM_NONE;
     }
-    if (s->room != SERVER_ROOM_NONE && s->now < s->problems.look_at) {
+    if (s->room != SERVER_ROOM_NONE && s->now < s->problems.scan_at) {
         return s->room;
     }
     return store_disk_free(s->store) < refill_bytes ? SERVER_ROOM_RESERVE : SERVER_ROOM_ENOUGH;

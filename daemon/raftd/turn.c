@@ -260,7 +260,7 @@ static int turn(struct server *s)
     commands_backups_turn(s);
     commands_identify_turn(s);
     show_lock_log_lines(s);
-    show_look_turn(s);
+    show_scan_turn(s);
     raftd_cache_files_turn(s);
     raftd_cert_watch_turn(s);
     raftd_backup_result_turn(s);
@@ -314,7 +314,7 @@ static mono_ms next_turn(struct server *s)
     at = mono_earlier(at, calls_due(&s->calls));
     at = mono_earlier(at, raftd_checkpoint_due(s));
     at = mono_earlier(at, lock_history_due(s));
-    at = mono_earlier(at, s->problems.look_at);
+    at = mono_earlier(at, s->problems.scan_at);
     at = mono_earlier(at, raftd_cache_files_due(s));
     at = mono_earlier(at, raftd_file_due(s));
     at = mono_earlier(at, raftd_group_due(s));

@@ -296,7 +296,7 @@ static int opened(struct store_dir *dir, int code, struct store_dir *out)
     return 0;
 }
 
-int store_dir_open_to_look(const char *path, struct store_dir *out)
+int store_dir_open_read_only(const char *path, struct store_dir *out)
 {
     struct store_dir dir = {mem_strdup(path), open(path, DIR_FLAGS), -1};
     int code = dir.fd < 0

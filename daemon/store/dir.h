@@ -22,7 +22,7 @@ int store_dir_open(const char *path, struct store_dir *out);
  * unfinished (unfinished.h), so that the command can complete it. */
 int store_dir_open_unfinished(const char *path, struct store_dir *out);
 /* Opens and locks an existing data directory for reading. Creates and writes nothing. */
-int store_dir_open_to_look(const char *path, struct store_dir *out);
+int store_dir_open_read_only(const char *path, struct store_dir *out);
 /* Returns an error if the directory is on a network file system, or has foreign files and no
  * store. */
 int store_dir_check(const struct store_dir *dir);

@@ -562,7 +562,7 @@ static int open_there(const char *data_dir, bool to_change, struct store_dir *ou
                   LOG_STR("missing", path), LOG_STR("do", "name the data_dir of a raftd.conf"));
         return -RD_ECONFIG;
     }
-    return to_change ? store_dir_open(data_dir, out) : store_dir_open_to_look(data_dir, out);
+    return to_change ? store_dir_open(data_dir, out) : store_dir_open_read_only(data_dir, out);
 }
 
 /* Returns an error if the data file of log/ or state/ is missing or empty. LMDB would initialize an

@@ -95,7 +95,7 @@ static int verify_log(struct store_offline *o)
 static int read_mark(struct store_offline *o)
 {
     MDB_txn *txn;
-    int code = store_rows_look(&o->rows, &o->files.state);
+    int code = store_rows_open_read_only(&o->rows, &o->files.state);
 
     if (code != 0) {
         return code < 0 ? code : 0;

@@ -18,7 +18,7 @@ bool store_is_same_file(const struct stat *a, const struct stat *b)
 
 /* Detects a truncation or a `cp` over the open file, which both keep the inode, and records it in
  * `f->harm`. */
-static void look_at_content(struct store_open_file *f, const struct stat *open)
+static void check_content(struct store_open_file *f, const struct stat *open)
 {
     const uint64_t commit = f->is_lmdb ? store_pages_last_commit(f->fd) : 0;
 
@@ -53,7 +53,7 @@ static bool has_moved(const struct store_open_file *f)
  * resolves the configured path anew, as a start would: through links, and into later mounts. If
  * that fails, for example in a copy that belongs to root, the kernel's path still reveals a
  * loss. */
-static void look_at_name(const char *directory, struct store_open_file *f, const struct stat *open,
+static void check_name(const char *directory, struct store_open_file *f, const struct stat *open,
                          struct store_finding *out)
 {
     char path[PATH_MAX];
@@ -79,7 +79,7 @@ static void look_at_name(const char *directory, struct store_open_file *f, const
     }
 }
 
-static void look_at(const char *directory, struct store_open_file *f, bool with_content,
+static void check_file(const char *directory, struct store_open_file *f, bool with_content,
                     struct store_finding *out)
 {
     struct stat open;
@@ -89,12 +89,12 @@ static void look_at(const char *directory, struct store_open_file *f, bool with_
         return;
     }
     if (with_content) {
-        look_at_content(f, &open);
+        check_content(f, &open);
     }
     if (f->harm) {
         store_finding_add(out, STORE_LOST, directory, f->name, "%s", f->harm);
     } else {
-        look_at_name(directory, f, &open, out);
+        check_name(directory, f, &open, out);
     }
 }
 
@@ -115,18 +115,18 @@ void store_presence_check_names(struct store_presence *p)
     p->names = (struct store_finding){0};
     for (size_t i = 0; i < sizeof p->files / sizeof *p->files; i++) {
         if (p->files[i].fd >= 0 && !has_known_inode(p->directory, &p->files[i])) {
-            look_at(p->directory, &p->files[i], false, &p->names);
+            check_file(p->directory, &p->files[i], false, &p->names);
         }
     }
 }
 
-struct store_finding store_presence_look(struct store_presence *p)
+struct store_finding store_presence_check(struct store_presence *p)
 {
     struct store_finding found = {0};
 
     for (size_t i = 0; i < sizeof p->files / sizeof *p->files; i++) {
         if (p->files[i].fd >= 0) {
-            look_at(p->directory, &p->files[i], true, &found);
+            check_file(p->directory, &p->files[i], true, &found);
         }
     }
     return found;
@@ -139,5 +139,5 @@ void store_presence_init(struct store_presence *p, const struct store_files *fil
         .files = {{.name = STORE_LOG_FILE, .fd = store_env_fd(&files->log), .is_lmdb = true},
                   {.name = STORE_JOURNAL_NAME, .fd = journal_fd},
                   {.name = STORE_STATE_FILE, .fd = store_env_fd(&files->state), .is_lmdb = true}}};
-    (void)store_presence_look(p);
+    (void)store_presence_check(p);
 }

@@ -32,7 +32,7 @@ struct store_presence {
 void store_presence_init(struct store_presence *p, const struct store_files *files, int journal_fd);
 /* Checks that no data file was deleted, replaced, truncated or overwritten. The status is
  * STORE_SOUND, STORE_UNCHECKED or STORE_LOST. */
-struct store_finding store_presence_look(struct store_presence *p);
+struct store_finding store_presence_check(struct store_presence *p);
 /* Checks only that each file still has its name, and stores the result in `p->names`. This is cheap
  * enough for each batch: it takes one system call for each file. */
 void store_presence_check_names(struct store_presence *p);

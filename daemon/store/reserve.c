@@ -150,7 +150,7 @@ static void publish(struct store_reserve *r, const struct measures *m, bool low,
 
 /* Sets the end of the reservation from the free space, without allocating. Each of the two
  * environments counts half of that space. */
-static void look(struct store_reserve *r, uint64_t used, uint64_t target)
+static void estimate_from_free_space(struct store_reserve *r, uint64_t used, uint64_t target)
 {
     r->end = min_u64(used + store_reserve_measure_free(r) / 2, target);
 }
@@ -159,13 +159,13 @@ static void look(struct store_reserve *r, uint64_t used, uint64_t target)
  * far. */
 static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
 {
-    int code = r->looks ? -EOPNOTSUPP : allocate(r, target);
+    int code = r->only_measures ? -EOPNOTSUPP : allocate(r, target);
 
     if (code == 0) {
         r->end = target;
     } else if (code != -ENOSPC && code != -EDQUOT) {
-        r->looks = true;
-        look(r, used, target);
+        r->only_measures = true;
+        estimate_from_free_space(r, used, target);
     } else if (r->end == 0) {
         r->end = min_u64(allocated_before(r), target);
     }
@@ -182,11 +182,11 @@ static struct measures begin(struct store_reserve *r)
     if (r->step == 0) {
         r->step = store_reserve_step(store_file_system_bytes(r->env->path));
         atomic_store(&r->wanted, r->step);
-        r->looks = store_blocks_are_copied_on_write(store_env_fd(r->env)) ||
+        r->only_measures = store_blocks_are_copied_on_write(store_env_fd(r->env)) ||
                    store_blocks_are_shared(store_env_fd(r->env));
     }
-    if (r->looks) {
-        look(r, m.used, m.used + r->step);
+    if (r->only_measures) {
+        estimate_from_free_space(r, m.used, m.used + r->step);
     }
     return m;
 }

@@ -25,7 +25,7 @@ struct store_reserve {
     const struct store_env *env;
     uint64_t end;  /* the file has blocks up to here; 0: not known yet */
     uint64_t step; /* bytes to reserve; 0: not known yet */
-    bool looks;    /* nothing is allocated, and `end` is derived from the free space */
+    bool only_measures;    /* nothing is allocated, and `end` is derived from the free space */
     _Atomic uint64_t ahead, wanted, kept, free; /* see store_reserve_state */
     _Atomic bool low;
 };

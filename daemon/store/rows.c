@@ -236,7 +236,7 @@ void store_rows_drop_staged(struct store_rows *r)
     }
 }
 
-int store_rows_look(struct store_rows *r, const struct store_env *env)
+int store_rows_open_read_only(struct store_rows *r, const struct store_env *env)
 {
     *r = (struct store_rows){.env = env};
     int rc = store_env_open_database(env->mdb, STORE_NAME_ROWS, 0, &r->dbi);

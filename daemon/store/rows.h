@@ -40,7 +40,7 @@ void store_rows_drop_staged(struct store_rows *r);
 
 /* Opens the database of rows read-only. Returns 0, a negative code, or 1 if the database does not
  * exist because no checkpoint was ever written. */
-int store_rows_look(struct store_rows *r, const struct store_env *env);
+int store_rows_open_read_only(struct store_rows *r, const struct store_env *env);
 
 /* Writes a checkpoint on the calling thread, for commands on a directory that no raftd uses.
  * Returns 0, or a negative code after logging the error. */

@@ -278,9 +278,9 @@ struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *m
     return store_snapshot_of(&s->rows, mark);
 }
 
-struct store_finding store_look(struct store *s)
+struct store_finding store_check_files(struct store *s)
 {
-    return store_presence_look(&s->presence);
+    return store_presence_check(&s->presence);
 }
 
 void store_scrub_begin(struct store *s, const struct store_auditor *auditor)

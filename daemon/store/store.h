@@ -208,7 +208,7 @@ uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t by
 
 /* Checks that the open files are still those in the data directory (presence.h). Call it after
  * store_start(). */
-struct store_finding store_look(struct store *s);
+struct store_finding store_check_files(struct store *s);
 
 struct store_auditor { /* checks rows against their digest. Any thread may call it, one at a time */
     void *(*open)(void);

@@ -146,7 +146,7 @@ static void dispatch_event(struct loop *l, const struct supervisor_event *event)
 
 /* Asks the resources whether this standby is fit, and passes the worst result, with its first
  * reason, to the supervisor. Every resource is asked, so that it reads its descriptors. */
-static void look_at_fitness(struct loop *l)
+static void poll_fitness(struct loop *l)
 {
     struct supervisor_event *event = &l->context.fitness;
 
@@ -253,7 +253,7 @@ static void take_turn(struct loop *l)
         dispatch_event(l, &event);
     }
     mind_file(l);
-    look_at_fitness(l);
+    poll_fitness(l);
     turn_resources(l);
     uplink_report_wait(&l->link);
     while (uplink_next(&l->link, &event)) {

@@ -12,7 +12,7 @@
 #include "client/output.h"
 #include "supervisor/process/pin.h"
 
-enum { LOOK_MS_MIN = 10, LOOK_MS_MAX = 2000 }; /* between two checks of the control groups */
+enum { CGROUP_POLL_MS_MIN = 10, CGROUP_POLL_MS_MAX = 2000 }; /* between two checks of the control groups */
 enum { DAEMONIZE_MS = 10000 }; /* a program that starts a daemon exits within this time */
 
 /* ---- The start ---- */
@@ -77,7 +77,7 @@ static int launch(struct program *p, struct resource_context *c, struct ctl_erro
 
     guard_end(&c->stand_in); /* it would not wait for the end of the program */
     command.argv = c->inv->rest;
-    p->is_absent = command.argv[0] && spawn_look(command.argv[0]);
+    p->is_absent = command.argv[0] && spawn_find_program(command.argv[0]);
     int code = p->has_run ? 0 : take_terminal(p, c);
     command.terminal = p->terminal >= 0;
     code = code ? code : job_start(&c->job, &command, &c->supervisor->tenure.deadline);
@@ -101,7 +101,7 @@ static void start(struct resource *r, struct resource_context *c)
         resource_report_cause(r, &(struct cause){.code = CAUSE_OTHER});
     }
     p->started_at = mono_now_ms();
-    (void)retry_later(&p->look, p->started_at, LOOK_MS_MIN, LOOK_MS_MAX);
+    (void)retry_later(&p->cgroup_poll, p->started_at, CGROUP_POLL_MS_MIN, CGROUP_POLL_MS_MAX);
     r->fds[1] = c->relay.fd;
 }
 
@@ -217,11 +217,11 @@ static void report_end(struct resource *r, const struct resource_context *c)
  * Programs usually move at their start, so the first checks are frequent. */
 static bool has_escaped(struct program *p, struct resource_context *c, mono_ms now)
 {
-    if (now < p->look.at) {
+    if (now < p->cgroup_poll.at) {
         return false;
     }
     const bool is_within = c->cgroup[0] && family_is_within(&c->job.family, c->cgroup);
-    p->look.at = is_within ? retry_later(&p->look, now, LOOK_MS_MIN, LOOK_MS_MAX) : UINT64_MAX;
+    p->cgroup_poll.at = is_within ? retry_later(&p->cgroup_poll, now, CGROUP_POLL_MS_MIN, CGROUP_POLL_MS_MAX) : UINT64_MAX;
     return c->cgroup[0] && !is_within;
 }
 
@@ -287,7 +287,7 @@ static void turn(struct resource *r, struct resource_context *c)
         (void)report_once(p, EVENT_ESCAPED, has_escaped(p, c, mono_now_ms()));
     }
     r->fds[0] = job_fd(j);
-    r->due = mono_earlier(job_due(j, mono_now_ms()), p->look.at);
+    r->due = mono_earlier(job_due(j, mono_now_ms()), p->cgroup_poll.at);
 }
 
 static void renew(struct resource *r, struct resource_context *c)
@@ -321,7 +321,7 @@ int program_open(struct program *p, struct resource_context *c, const char **abs
     static const struct resource_kind kind = {
         .start = start, .turn = turn, .renew = renew, .stop = stop};
     const char *name = c->inv->rest[0];
-    const int error = name ? spawn_look(name) : 0;
+    const int error = name ? spawn_find_program(name) : 0;
 
     *p = (struct program){.resource = {.kind = &kind, .self = p}};
     *absent = error ? err_text(-error) : NULL;
@@ -366,7 +366,7 @@ void program_forget(struct program *p, struct resource_context *c)
     memset(&c->job, 0, sizeof c->job);
     p->reported = 0;
     p->has_noted_wait = p->was_interrupted = false;
-    p->look = (struct retry){0};
+    p->cgroup_poll = (struct retry){0};
 }
 
 void program_close(const struct program *p, struct resource_context *c)

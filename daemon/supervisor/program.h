@@ -14,7 +14,7 @@ struct program {
     bool has_noted_wait;  /* the wait for a job's descendants was printed */
     bool was_interrupted; /* a SIGINT has come during the stop */
     unsigned reported;    /* a bit for each type of event that was reported */
-    struct retry look;    /* when to check the control groups of its processes */
+    struct retry cgroup_poll;    /* when to check the control groups of its processes */
 };
 
 /* Initializes the program's resource, checks that this host can watch a program, and catches the

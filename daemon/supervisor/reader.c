@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "supervisor/units/gate.h"
 
-enum { LOOK_MS = 1000, FILE_BYTES_MAX = 1024 * 1024 };
+enum { POLL_MS = 1000, FILE_BYTES_MAX = 1024 * 1024 };
 
 uint64_t reader_stamp(const char *path)
 {
@@ -96,7 +96,7 @@ void reader_run(void *task)
         struct pollfd asked = {.fd = SUBPROCESS_SOCKET, .events = POLLIN};
 
         r = (struct reading){0};
-        if (poll(&asked, 1, LOOK_MS) > 0 &&
+        if (poll(&asked, 1, POLL_MS) > 0 &&
             recv(SUBPROCESS_SOCKET, &r.number, sizeof r.number, 0) <= 0) {
             return;
         }

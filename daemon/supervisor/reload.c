@@ -19,7 +19,7 @@ enum {
     AGAIN_MS = 1000,    /* between two starts of a reader */
     REPEATED_MS = 5000, /* a start within this time after a failed one is systemd's own */
     END_MS = 2000,      /* for the subprocesses, before raftctl starts again */
-    LOOK_MS = 5,
+    POLL_MS = 5,
 };
 
 #define FAILED_START "failed-start"
@@ -345,7 +345,7 @@ int reload_finish(struct reload *r, int code, struct ctl_error *e)
     }
     spawn_close_from(STDERR_FILENO + 1);
     for (pid_t pid; (pid = waitpid(-1, NULL, WNOHANG)) >= 0 && mono_now_ms() < until;) {
-        (void)poll(NULL, 0, pid ? 0 : LOOK_MS);
+        (void)poll(NULL, 0, pid ? 0 : POLL_MS);
     }
     (void)pthread_sigmask(SIG_SETMASK, &r->mask, NULL);
     while (*argv != program_invocation_name) {

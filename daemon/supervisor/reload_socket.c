@@ -20,7 +20,7 @@
 enum {
     ANSWER_MS = 30000, /* the reader may wait for systemd */
     STORE_MS = 2000,   /* for raftd to store the changes. A reload also works without raftd */
-    LOOK_MS = 10,
+    POLL_MS = 10,
     BACKLOG = 16,
     ANSWER_SIZE = 2048,
 };
@@ -128,7 +128,7 @@ static int await_start(const char *dir, uint64_t timeout_ms, struct ctl_error *e
 {
     for (const mono_ms until = ctl_deadline(timeout_ms);
          exists(dir, SUSPENDED) && mono_now_ms() < until;) {
-        (void)poll(NULL, 0, LOOK_MS);
+        (void)poll(NULL, 0, POLL_MS);
     }
     return exists(dir, RELOAD_SOCKET)
                ? 0

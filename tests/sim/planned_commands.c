@@ -228,7 +228,7 @@ static const struct act {
     site_fn *change;
     double pause; /* at most, in T */
 } acts[MAINTENANCE_ACTS] = {
-    [MAINTENANCE_LOOK] = {"looks again", NULL, 0},
+    [MAINTENANCE_POLL] = {"looks again", NULL, 0},
     [MAINTENANCE_AWAIT_RAFTD] = {"waits for raftd", NULL, 1},
     [MAINTENANCE_AWAIT_PERMIT] = {"waits for the permit", NULL, 2},
     [MAINTENANCE_AWAIT_QUORUM] = {"waits for the quorum", NULL, 2},
@@ -264,7 +264,7 @@ static void look_at_host(struct site *site)
     f->is_in_lines = true;
     f->locks = s->now < c->moves_end ? MAINTENANCE_MOVING : MAINTENANCE_CLEAR;
     f->obstacles = 0;
-    if (maintenance_needs_close_look(c->m, f)) {
+    if (maintenance_needs_slow_checks(c->m, f)) {
         f->obstacles = obstacle_if(sim_dice(s, 16) == 0, OBSTACLE_CHECK);
     }
 }

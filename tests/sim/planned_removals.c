@@ -184,7 +184,7 @@ static const struct act {
     const char *name;
     site_fn *run; /* NULL: the command ends, and may be repeated */
 } acts[REMOVAL_ACTS] = {
-    [REMOVAL_LOOK] = {"looks", look},
+    [REMOVAL_POLL] = {"looks", look},
     [REMOVAL_CATCH_UP] = {"catches up", catch_up},
     [REMOVAL_LIST] = {"lists the locks", list},
     [REMOVAL_ADD] = {"adds the newcomer", add},

@@ -340,7 +340,7 @@ static void boot(uint32_t h)
     memset(n->hosts.reported, 0, sizeof n->hosts.reported);
     memset(n->hosts.sources, 0xff, sizeof n->hosts.sources);
     memset(&n->applications, 0, sizeof n->applications);
-    n->auto_handover = (struct auto_handover){.links.look_at = NEVER};
+    n->auto_handover = (struct auto_handover){.links.check_at = NEVER};
     n->handover.current.phase = NODE_HANDOVER_NONE;
     n->raft = &cores[h];
     n->raft->view = (struct raft_view){.state = RAFT_FOLLOWER, .term = 1};

@@ -83,12 +83,12 @@ static void leave(struct call *call)
 
 /* ---- Ends that the client learns of ---- */
 
-static void look(struct call *call);
+static void check_position(struct call *call);
 
 static void gave_up(struct call *call)
 {
     if (call->code == -RD_ECONFLICT) {
-        look(call);
+        check_position(call);
     } else if (!call_failed(call)) {
         call->undo = NULL;
         call->candidate->lost(call);
@@ -129,7 +129,7 @@ static mono_ms next_renewal(const struct call *call)
 static void wait_until(struct call *call, mono_ms until)
 {
     call->sink->hold(call->client);
-    call_sleep(call, until, look);
+    call_sleep(call, until, check_position);
 }
 
 /* Handles the leader's answer about the candidate's lease, and decides whether the candidate has
@@ -151,11 +151,11 @@ static void asked(struct call *call)
         call->undo = NULL;
         c->won(call);
     } else {
-        call_yield(call, look);
+        call_yield(call, check_position);
     }
 }
 
-static void look(struct call *call)
+static void check_position(struct call *call)
 {
     struct lock_candidate *c = call->candidate;
     int standing = lock_queue_check(&c->queue, call_state(call));
@@ -187,7 +187,7 @@ static void entered(struct call *call)
         lock_queue_entered(&c->queue, call->found);
         call->leave = c->owns_lease ? NULL : leave;
         call->stop = c->owns_lease ? stop : NULL;
-        look(call);
+        check_position(call);
     }
 }
 

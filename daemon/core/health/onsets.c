@@ -36,7 +36,7 @@ static uint64_t age_of(const struct start_time *entry, uint64_t now)
 
 void start_times_begin_scan(struct start_times *o, uint64_t now)
 {
-    o->look++;
+    o->scan++;
     o->now = now;
 }
 
@@ -46,7 +46,7 @@ uint64_t start_times_record(struct start_times *o, uint64_t key, uint64_t age_ms
     struct start_time *entry = find_or_add(o, key, since);
 
     entry->since = o->has_new_leader && since < entry->since ? since : entry->since;
-    entry->look = o->look;
+    entry->scan = o->scan;
     entry->is_local = is_local;
     return age_of(entry, o->now);
 }
@@ -64,7 +64,7 @@ void start_times_end_scan(struct start_times *o, bool is_whole)
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < o->count; i++) {
-        if (o->items[i].look == o->look || (!is_whole && !o->items[i].is_local)) {
+        if (o->items[i].scan == o->scan || (!is_whole && !o->items[i].is_local)) {
             o->items[kept++] = o->items[i];
         }
     }
@@ -79,7 +79,7 @@ struct blob *start_times_send(const struct start_times *o, uint64_t now)
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < o->count && count < START_TIMES_SENT_MAX; i++) {
-        if (o->items[i].look && !o->items[i].is_local) {
+        if (o->items[i].scan && !o->items[i].is_local) {
             sent[count++] = (struct sent_start_time){o->items[i].key, age_of(&o->items[i], now)};
         }
     }
@@ -100,8 +100,8 @@ void start_times_merge(struct start_times *o, const struct blob *sent, uint64_t 
         }
         struct start_time *entry = find_or_add(o, t->key, since);
         /* A leader passes the time on at once, together with the records from the same follower. */
-        if (!is_of_leader && !entry->look) {
-            entry->look = o->look ? o->look : 1;
+        if (!is_of_leader && !entry->scan) {
+            entry->scan = o->scan ? o->scan : 1;
         }
         if (since + JITTER_MS < entry->since ||
             (is_of_leader && !o->has_new_leader && since - JITTER_MS > entry->since)) {

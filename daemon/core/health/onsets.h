@@ -19,14 +19,14 @@ struct sent_start_time { /* a message carries a blob of these */
 struct start_time {
     uint64_t key;
     int64_t since; /* on this node's clock; may precede the start of that clock */
-    uint64_t look; /* the last scan that found it; 0 if only another member reported it */
+    uint64_t scan; /* the last scan that found it; 0 if only another member reported it */
     bool is_local; /* it concerns only this member, so it is not sent */
 };
 
 struct start_times {
     struct start_time *items;
     uint32_t count, capacity;
-    uint64_t look;       /* counts the scans */
+    uint64_t scan;       /* counts the scans */
     uint64_t now;        /* time of the current scan */
     uint64_t whole_at;   /* time of the last scan with a leader's report; 0 if none */
     uint64_t first_at;   /* time of the first such scan */

@@ -84,7 +84,7 @@ static struct past_problem *find_dispensable(const struct past_problems *h, enum
             continue;
         }
         if (!p->has_ended) {
-            unseen = unseen || p->seen_at == h->looked_at ? unseen : p;
+            unseen = unseen || p->seen_at == h->scanned_at ? unseen : p;
             continue;
         }
         oldest = oldest ? oldest : p;
@@ -169,17 +169,17 @@ static uint64_t before(uint64_t at_ms, uint64_t ms)
 /* Extends the duration of a problem that is still listed. If the wall clock was set, the start time
  * is shifted with it. */
 static void extend(struct past_problems *h, struct past_problem *p, const struct problem *present,
-                   const struct past_look *look)
+                   const struct past_scan *scan)
 {
-    p->length_ms += look->now - p->seen_at;
-    p->seen_at = look->now;
+    p->length_ms += scan->now - p->seen_at;
+    p->seen_at = scan->now;
     p->proving_ms = present->proving_ms;
     /* an instance may report the cause only when it has ended */
     if (!p->cause && present->cause.code) {
         take_words(p, present);
         edit(h, p);
     }
-    const uint64_t since_ms = before(look->wall_ms, p->length_ms);
+    const uint64_t since_ms = before(scan->wall_ms, p->length_ms);
     const bool was_set = since_ms > p->since_ms + SLACK_MS || p->since_ms > since_ms + SLACK_MS;
     const uint64_t growth_ms = max_u64(p->edited_ms / GROWTH_PART, GROWTH_MIN_MS);
     p->since_ms = was_set ? since_ms : p->since_ms;
@@ -190,9 +190,9 @@ static void extend(struct past_problems *h, struct past_problem *p, const struct
 
 /* Records that a problem has ended. If a new instance had to run for a while to count as up, the
  * outage is taken to have ended when that instance started. */
-static void end(struct past_problems *h, struct past_problem *p, const struct past_look *look)
+static void end(struct past_problems *h, struct past_problem *p, const struct past_scan *scan)
 {
-    const uint64_t unseen_ms = look->now - p->seen_at;
+    const uint64_t unseen_ms = scan->now - p->seen_at;
 
     p->has_ended = true;
     p->is_end_unseen = unseen_ms > UNSEEN_MS;
@@ -200,20 +200,20 @@ static void end(struct past_problems *h, struct past_problem *p, const struct pa
                    : p->is_end_unseen ? p->length_ms
                                       : p->length_ms + unseen_ms;
     edit(h, p);
-    look->on_change(look->arg, p, NULL);
+    scan->on_change(scan->arg, p, NULL);
 }
 
 /* Returns true if a problem may still last although the scan's list lacks it, because the list
  * overflowed or had no leader's report. */
-static bool may_be_hidden(const struct past_problem *p, const struct past_look *look)
+static bool may_be_hidden(const struct past_problem *p, const struct past_scan *scan)
 {
-    const struct problem_list *list = look->list;
+    const struct problem_list *list = scan->list;
 
     if (list->overflow && list->overflow->dropped_codes >> p->code & 1) {
         return true;
     }
     return list->is_partial && !(problem_table[p->code].flags & PROBLEM_LOCAL) &&
-           p->member != look->self;
+           p->member != scan->self;
 }
 
 /* Returns the problem at index `at`, counting through the list and then through its overflow.
@@ -255,7 +255,7 @@ static struct past_problem *find_newest(const struct past_problems *h,
  * rank or a worse one. If it began before the previous entry for it ended, as after a restart of
  * this node, the two are merged. */
 static void begin(struct past_problems *h, const struct problem *present,
-                  const struct past_look *look)
+                  const struct past_scan *scan)
 {
     struct past_problem *old = find_newest(h, present);
     struct past_problem item = {.code = present->code,
@@ -263,9 +263,9 @@ static void begin(struct past_problems *h, const struct problem *present,
                                 .is_minor = present->is_minor,
                                 .is_consequence = present->is_consequence,
                                 .member = present->member,
-                                .since_ms = before(look->wall_ms, present->age_ms),
+                                .since_ms = before(scan->wall_ms, present->age_ms),
                                 .length_ms = present->age_ms,
-                                .seen_at = look->now,
+                                .seen_at = scan->now,
                                 .proving_ms = present->proving_ms};
     struct problem words = *present;
     const uint64_t until_ms = old ? old->since_ms + old->length_ms : 0;
@@ -274,9 +274,9 @@ static void begin(struct past_problems *h, const struct problem *present,
         return;
     }
     if (old && (!old->has_ended ||
-                (item.since_ms <= until_ms + SLACK_MS && until_ms <= look->wall_ms + SLACK_MS))) {
+                (item.since_ms <= until_ms + SLACK_MS && until_ms <= scan->wall_ms + SLACK_MS))) {
         item.since_ms = min_u64(item.since_ms, old->since_ms);
-        item.length_ms = max_u64(item.length_ms, look->wall_ms - item.since_ms);
+        item.length_ms = max_u64(item.length_ms, scan->wall_ms - item.since_ms);
         item.severity = old->severity == SEVERITY_CRITICAL ? old->severity : item.severity;
         item.is_consequence &= item.severity != SEVERITY_CRITICAL;
         if (old->cause && !words.cause.code) {
@@ -288,7 +288,7 @@ static void begin(struct past_problems *h, const struct problem *present,
     struct past_problem *p = append(h, item, &words);
     if (p) {
         edit(h, p);
-        look->on_change(look->arg, p, present);
+        scan->on_change(scan->arg, p, present);
     }
 }
 
@@ -298,31 +298,31 @@ static bool is_scan_distrusted(struct past_problems *h, mono_ms now)
 {
     if (h->distrusted_scans) {
         h->distrusted_scans--;
-    } else if (h->looked_at && now > h->looked_at + PAUSE_MS) {
+    } else if (h->scanned_at && now > h->scanned_at + PAUSE_MS) {
         h->distrusted_scans = DISTRUSTED_SCANS;
     }
-    h->looked_at = now;
+    h->scanned_at = now;
     return h->distrusted_scans > 0;
 }
 
-void past_problems_follow(struct past_problems *h, const struct past_look *look)
+void past_problems_follow(struct past_problems *h, const struct past_scan *scan)
 {
     PAST_EACH (p, h) {
-        const struct problem *present = p->has_ended ? NULL : find_present(look->list, p);
+        const struct problem *present = p->has_ended ? NULL : find_present(scan->list, p);
 
         if (present) {
-            extend(h, p, present, look);
-        } else if (!p->has_ended && !may_be_hidden(p, look)) {
-            end(h, p, look);
+            extend(h, p, present, scan);
+        } else if (!p->has_ended && !may_be_hidden(p, scan)) {
+            end(h, p, scan);
         }
     }
-    if (is_scan_distrusted(h, look->now)) {
+    if (is_scan_distrusted(h, scan->now)) {
         return;
     }
     const struct problem *found;
-    for (uint32_t at = 0; (found = problem_at(look->list, at)); at++) {
+    for (uint32_t at = 0; (found = problem_at(scan->list, at)); at++) {
         if (found->has_lasted) {
-            begin(h, found, look);
+            begin(h, found, scan);
         }
     }
 }

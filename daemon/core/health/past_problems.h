@@ -45,11 +45,11 @@ struct past_problems {
     struct past_problem *items; /* in the order in which they were recorded */
     uint32_t count, capacity;
     uint64_t edits; /* grows when the history should be saved */
-    mono_ms looked_at;
+    mono_ms scanned_at;
     uint32_t distrusted_scans; /* scans still to be distrusted after a pause of this node */
 };
 
-struct past_look {
+struct past_scan {
     const struct problem_list *list;
     uint32_t self; /* the id of this node */
     mono_ms now;
@@ -59,7 +59,7 @@ struct past_look {
     void *arg;
 };
 
-void past_problems_follow(struct past_problems *h, const struct past_look *look);
+void past_problems_follow(struct past_problems *h, const struct past_scan *scan);
 /* Records a failure of a service as a problem without a duration. It is skipped if the history has
  * the same cause within `same_ms`, so each poll may report it again. A cause on another member
  * counts as the same only if `ignores_member` is set. */

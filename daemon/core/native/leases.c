@@ -131,7 +131,7 @@ struct search {
     uint32_t keys;
 };
 
-static bool look_for_holder(void *search, const struct state_kv *kv)
+static bool find_holder_key(void *search, const struct state_kv *kv)
 {
     struct search *s = search;
 
@@ -181,7 +181,7 @@ static void revoke_now(struct call *call)
     bool yields = r->yields && !call->user;
 
     own->marks = own_count(call_state(call), call->lease);
-    state_each_leased(call_state(call), call->lease, look_for_holder, &(struct search){call, 0});
+    state_each_leased(call_state(call), call->lease, find_holder_key, &(struct search){call, 0});
     if (native_spare_holder(call)) {
         return;
     }

@@ -6,13 +6,13 @@
 
 /* Returns the time since the wall-clock time `at_ms`. A job's record survives a reboot, so its
  * times are on the wall clock. */
-static uint64_t age_of(const struct look *l, uint64_t at_ms)
+static uint64_t age_of(const struct scan_context *l, uint64_t at_ms)
 {
     return l->in->wall_ms > at_ms ? l->in->wall_ms - at_ms : 0;
 }
 
 struct jobs {
-    const struct look *look;
+    const struct scan_context *scan;
     uint32_t count;
 };
 
@@ -20,7 +20,7 @@ static bool find_of_job(void *arg, const struct run_record *r)
 {
     enum { JOBS_MAX = 10000 }; /* a scan has to be quick */
     struct jobs *jobs = arg;
-    const struct look *l = jobs->look;
+    const struct scan_context *l = jobs->scan;
     const struct run_result result = run_result(node_state(l->node), r);
     const struct problem_draft draft = {.code = PROBLEM_JOB_FAILED,
                                         .subject = cursor_over(r->name, r->name_size),
@@ -37,9 +37,9 @@ static bool find_of_job(void *arg, const struct run_record *r)
     return ++jobs->count < JOBS_MAX;
 }
 
-void jobs_find(const struct look *l)
+void jobs_find(const struct scan_context *l)
 {
     if (!l->list->is_partial) {
-        runs_each(node_state(l->node), find_of_job, &(struct jobs){.look = l});
+        runs_each(node_state(l->node), find_of_job, &(struct jobs){.scan = l});
     }
 }

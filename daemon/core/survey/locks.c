@@ -22,7 +22,7 @@ struct lock { /* all that the adapter needs to know of one lock */
     const struct lock_change *end; /* the end of the last holder; NULL if none is known */
 };
 
-static bool is_listed(const struct look *l, struct cursor name)
+static bool is_listed(const struct scan_context *l, struct cursor name)
 {
     for (uint32_t i = 0; l->in->listed && i < l->in->listed->count; i++) {
         const char *listed = l->in->listed->names[i];
@@ -46,7 +46,7 @@ static const struct lock_change *end_before(const struct lock_log *log,
     return nullptr;
 }
 
-static struct lock lock_of(const struct look *l, const struct lock_facts *f)
+static struct lock lock_of(const struct scan_context *l, const struct lock_facts *f)
 {
     const struct state *state = node_state(l->node);
     const uint64_t lease = state_line(state, f->name.data, f->name.left).first.lease;
@@ -62,7 +62,7 @@ static struct lock lock_of(const struct look *l, const struct lock_facts *f)
                      .is_supervised = note.flags & (NOTE_SERVICE | NOTE_STARTS) || note.setup,
                      .held_ms = log ? lock_change_age_ms(after - 1, l->in->wall_ms) : UINT32_MAX,
                      .end = log ? end_before(log, after) : nullptr};
-    const struct node_member_health *member = look_member(l, k.holder.member);
+    const struct node_member_health *member = scan_member(l, k.holder.member);
 
     k.renews_often = k.is_supervised || candidate_flags_find(state, lease).yields;
     k.silent_ms = k.is_supervised && member ? member->silent_ms : 0;
@@ -103,7 +103,7 @@ static enum service_ending ending_of(const struct lock *k, const struct lock_cha
 
 /* Feeds the end of one holder into the service's status. A holder whose lease has expired was last
  * known to run one TTL before that. */
-static void note_end(const struct look *l, const struct lock *k, const struct lock_change *c,
+static void note_end(const struct scan_context *l, const struct lock *k, const struct lock_change *c,
                      struct service_status *s)
 {
     const bool has_lost_lock =
@@ -115,12 +115,12 @@ static void note_end(const struct look *l, const struct lock *k, const struct lo
                                     .age_ms = lock_change_age_ms(c, l->in->wall_ms),
                                     .failing_ms = c->failure ? c->failure->failing_ms : c->ttl_ms};
 
-    service_note_end(s, &end, look_time(l));
+    service_note_end(s, &end, scan_time(l));
 }
 
 /* Feeds the cause of the last holder's failure into the service record. If the holder gave none, as
  * with an etcd client, the cause is derived from how it left. */
-static void note_cause(const struct look *l, const struct lock *k, struct service_record *r)
+static void note_cause(const struct scan_context *l, const struct lock *k, struct service_record *r)
 {
     const struct lock_change *c = k->end;
 
@@ -133,14 +133,14 @@ static void note_cause(const struct look *l, const struct lock *k, struct servic
                                                                               : CAUSE_OTHER};
 
         service_note_cause(r, c->failure ? &c->failure->cause : &implied, c->previous,
-                           lock_change_age_ms(c, l->in->wall_ms), look_time(l));
+                           lock_change_age_ms(c, l->in->wall_ms), scan_time(l));
     }
 }
 
 /* Feeds the ends of holders that the service record has not counted into it, the oldest first. A
  * new record gets only the last end, and only if the lock is free or the direct successor has not
  * been up yet. */
-static void note_ends(const struct look *l, const struct lock *k, bool is_new,
+static void note_ends(const struct scan_context *l, const struct lock *k, bool is_new,
                       struct service_status *s)
 {
     const struct lock_change *first = k->end;
@@ -176,14 +176,14 @@ enum { RECORD_LAG_MS = SERVICE_REFRESH_MS + SCAN_INTERVAL_MS };
 /* Records the time of the holder's last renewal, which only the leader knows. A time that no leader
  * has updated for longer than the lease could last is dropped, because a leader of 0.9.0 reports
  * none. */
-static void note_renewal(const struct look *l, const struct lock *k, struct service_status *s)
+static void note_renewal(const struct scan_context *l, const struct lock *k, struct service_status *s)
 {
     const uint64_t age_ms = k->lease ? node_lease_renewed_ms_ago(l->node, k->lease) : UINT64_MAX;
 
     if (age_ms != UINT64_MAX) {
-        s->at[SERVICE_HEARD] = look_time(l) - (service_time)age_ms;
+        s->at[SERVICE_HEARD] = scan_time(l) - (service_time)age_ms;
     } else if (k->lease && node_lease_is_renewed(l->node, k->lease) &&
-               service_age_ms(s, SERVICE_HEARD, look_time(l)) >
+               service_age_ms(s, SERVICE_HEARD, scan_time(l)) >
                    1000 * k->lease->ttl_s + RECORD_LAG_MS) {
         s->at[SERVICE_HEARD] = SERVICE_NEVER;
     }
@@ -193,10 +193,10 @@ static void note_renewal(const struct look *l, const struct lock *k, struct serv
  * Returns 0 for any other lease, which expires in time. A new leader gives each lease its whole TTL
  * again, so a dead holder keeps the lock for longer. The service record can lack recent renewals,
  * so its time is used only for a holder that renews often. */
-static uint64_t idle_ms_of(const struct look *l, const struct lock *k,
+static uint64_t idle_ms_of(const struct scan_context *l, const struct lock *k,
                            const struct service_status *s)
 {
-    const uint64_t heard_ms = k->renews_often ? service_age_ms(s, SERVICE_HEARD, look_time(l)) : 0;
+    const uint64_t heard_ms = k->renews_often ? service_age_ms(s, SERVICE_HEARD, scan_time(l)) : 0;
 
     return node_lease_is_renewed(l->node, k->lease)
                ? 0
@@ -206,11 +206,11 @@ static uint64_t idle_ms_of(const struct look *l, const struct lock *k,
 
 /* Returns true if the holder's last renewal is from the time when it waited. raftctl starts its
  * program only after a renewal as the holder, so it may have died in the queue. */
-static bool has_only_waited(const struct look *l, const struct lock *k,
+static bool has_only_waited(const struct scan_context *l, const struct lock *k,
                             const struct service_status *s)
 {
     return k->renews_often &&
-           service_age_ms(s, SERVICE_HEARD, look_time(l)) > k->held_ms + SCAN_INTERVAL_MS;
+           service_age_ms(s, SERVICE_HEARD, scan_time(l)) > k->held_ms + SCAN_INTERVAL_MS;
 }
 
 static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing_ms)
@@ -229,10 +229,10 @@ static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing
  * under a new leader prove nothing, because they may have waited for that leader while their client
  * gave up. A holder without a check may not even know that it holds the lock. If its member was
  * silent, it may have died while it waited, and only its TTL shows that. */
-static void observe_holder(const struct look *l, const struct lock *k,
+static void observe_holder(const struct scan_context *l, const struct lock *k,
                            const struct service_status *s, struct service_observation *o)
 {
-    const struct node_member_health *member = look_member(l, k->holder.member);
+    const struct node_member_health *member = scan_member(l, k->holder.member);
     const uint64_t ttl_ms = 1000 * k->lease->ttl_s;
     const bool is_renewed = node_lease_is_renewed(l->node, k->lease);
     const bool was_silent =
@@ -278,7 +278,7 @@ static enum service_phase phase_of_free(const struct lock *k, const struct lock_
  * restarted. A raftctl that survives a failure reports that failure until it is restarted, and
  * takes a new lease whenever it rejoins the queue. Any other raftctl keeps its lease for as long as
  * it waits. */
-static struct service_standby standby_of(const struct look *l, const struct lock *k,
+static struct service_standby standby_of(const struct scan_context *l, const struct lock *k,
                                          struct lock_standby standby)
 {
     const struct note note = notes_find(node_state(l->node), k->facts->name, standby.lease);
@@ -296,7 +296,7 @@ static struct service_standby standby_of(const struct look *l, const struct lock
 
 /* Returns the present observation of a lock's service. A paused lock does not count as an outage,
  * unless it is listed and its service is known not to run. */
-static struct service_observation observe(const struct look *l, const struct lock *k,
+static struct service_observation observe(const struct scan_context *l, const struct lock *k,
                                           const struct service_status *s)
 {
     struct service_observation o = {.member = k->holder.member,
@@ -319,7 +319,7 @@ static struct service_observation observe(const struct look *l, const struct loc
 
 /* Returns a host that cannot take this lock for a reason of its own, such as a mistake in its lock
  * file, or zeros. */
-static struct lock_unready unfit_host(const struct look *l, const struct lock *k)
+static struct lock_unready unfit_host(const struct scan_context *l, const struct lock *k)
 {
     struct lock_hosts hosts;
 
@@ -329,37 +329,37 @@ static struct lock_unready unfit_host(const struct look *l, const struct lock *k
 
 /* While all hosts are out of the queue, records the reason of a host that cannot take the lock as
  * the cause of the outage, unless a run has failed since that reason appeared. */
-static void note_unfit_host(const struct look *l, const struct lock *k, struct service_record *r)
+static void note_unfit_host(const struct scan_context *l, const struct lock *k, struct service_record *r)
 {
     const struct service_failure *failure = service_present_failure(r);
     const struct lock_unready host = unfit_host(l, k);
 
     if (!host.state || !r->unfit_since) {
-        r->unfit_since = host.state ? look_time(l) : 0;
+        r->unfit_since = host.state ? scan_time(l) : 0;
     }
     if (host.state && k->facts->is_blocked && (!failure || failure->at < r->unfit_since)) {
-        r->obstacle = (struct service_failure){{.code = CAUSE_UNREADY}, host.member, look_time(l)};
+        r->obstacle = (struct service_failure){{.code = CAUSE_UNREADY}, host.member, scan_time(l)};
         cause_copy_text(r->obstacle.cause.output, sizeof r->obstacle.cause.output, host.why);
     }
 }
 
 /* Returns true if the holder may have ended with its member. A client that has gone to another member
  * shows that by keeping the lock for longer than its TTL. */
-static bool may_have_ended(const struct look *l, const struct lock *k)
+static bool may_have_ended(const struct scan_context *l, const struct lock *k)
 {
-    const struct node_member_health *member = look_member(l, k->holder.member);
+    const struct node_member_health *member = scan_member(l, k->holder.member);
 
     return k->lease && member && member->silent_ms && member->silent_ms <= 1000 * k->lease->ttl_s;
 }
 
-static struct service_record *advance(const struct look *l, const struct lock *k, uint64_t key)
+static struct service_record *advance(const struct scan_context *l, const struct lock *k, uint64_t key)
 {
     const bool is_new = !services_get(l->services, key);
     struct service_record *r = services_open(l, key);
     const bool was_in_outage = service_is_in_outage(&r->status);
 
     if (l->is_first || (l->follows_election && l->unled_ms > SERVICE_SETTLE_MS)) {
-        service_record_unconfirmed(&r->status, l->unled_ms, look_time(l));
+        service_record_unconfirmed(&r->status, l->unled_ms, scan_time(l));
     }
     note_ends(l, k, is_new, &r->status);
     note_cause(l, k, r);
@@ -367,7 +367,7 @@ static struct service_record *advance(const struct look *l, const struct lock *k
 
     struct service_observation o = observe(l, k, &r->status);
     o.is_silent |= was_in_outage && may_have_ended(l, k);
-    service_observe(r, &o, look_time(l));
+    service_observe(r, &o, scan_time(l));
     note_unfit_host(l, k, r);
     return r;
 }
@@ -389,12 +389,12 @@ static const char *holder_text(const struct lock *k, const struct service_status
 }
 
 /* Appends the state of a lock that is down, and how its last holder has left. */
-static void put_why(const struct look *l, const struct lock *k, const struct service_record *r,
+static void put_why(const struct scan_context *l, const struct lock *k, const struct service_record *r,
                     struct buf *out)
 {
     const struct service_status *s = &r->status;
     const struct service_failure *failure = service_present_failure(r);
-    const bool is_reported_now = failure && failure->at == look_time(l);
+    const bool is_reported_now = failure && failure->at == scan_time(l);
     const struct lock_unready unfit = unfit_host(l, k);
     const raft_id holder = k->holder.member;
     const struct lock_facts *f = k->facts;
@@ -431,7 +431,7 @@ static void put_why(const struct look *l, const struct lock *k, const struct ser
     }
 }
 
-static void add_down(const struct look *l, const struct lock *k, const struct service_record *r,
+static void add_down(const struct scan_context *l, const struct lock *k, const struct service_record *r,
                      struct problem_draft draft)
 {
     struct buf why = BUF_INIT;
@@ -450,13 +450,13 @@ static void add_down(const struct look *l, const struct lock *k, const struct se
     buf_done(&why);
 }
 
-static void add_service_problems(const struct look *l, const struct lock *k,
+static void add_service_problems(const struct scan_context *l, const struct lock *k,
                                  const struct service_record *r, struct problem_draft draft)
 {
     const struct lock_facts *f = k->facts;
     const struct service_status *s = &r->status;
 
-    if ((service_is_down(s, look_time(l)) || (s->lost_quorum && service_is_in_outage(s))) &&
+    if ((service_is_down(s, scan_time(l)) || (s->lost_quorum && service_is_in_outage(s))) &&
         (!f->is_stuck || k->is_listed)) {
         add_down(l, k, r, services_draft(l, r, draft));
     } else if (s->state == SERVICE_STOPPED) {
@@ -471,7 +471,7 @@ static void add_service_problems(const struct look *l, const struct lock *k,
     }
 }
 
-static void add_if(const struct look *l, bool is_true, enum problem_code code, struct cursor name,
+static void add_if(const struct scan_context *l, bool is_true, enum problem_code code, struct cursor name,
                    const char *text)
 {
     if (is_true) {
@@ -483,7 +483,7 @@ static void add_if(const struct look *l, bool is_true, enum problem_code code, s
 /* Returns true if the lock is treated as a service and not as a job. A free lock has no holder
  * whose status record could distinguish the two, so the history decides then. A lock that has a
  * service record keeps it until its outage is over. */
-static bool is_service(const struct look *l, const struct lock *k, uint64_t key)
+static bool is_service(const struct scan_context *l, const struct lock *k, uint64_t key)
 {
     const struct service_record *r = services_get(l->services, key);
 
@@ -492,7 +492,7 @@ static bool is_service(const struct look *l, const struct lock *k, uint64_t key)
            (r && (!k->lease || service_is_in_outage(&r->status)));
 }
 
-static void find_of_lock(const struct look *l, const struct lock_facts *f)
+static void find_of_lock(const struct scan_context *l, const struct lock_facts *f)
 {
     const struct lock k = lock_of(l, f);
     const uint64_t key = services_key(SERVICE_LOCK, f->name);
@@ -518,7 +518,7 @@ static void find_of_lock(const struct look *l, const struct lock_facts *f)
     add_if(l, f->is_flapping, PROBLEM_LOCK_FLAPS, f->name, "changes its holder often");
 }
 
-void locks_find(const struct look *l)
+void locks_find(const struct scan_context *l)
 {
     for (uint32_t i = 0; l->in->listed && i < l->in->listed->count; i++) {
         const struct lock_facts listed = lock_scan_one(l->node, l->in->now, l->in->wall_ms,
@@ -533,7 +533,7 @@ void locks_find(const struct look *l)
     }
 }
 
-void locks_put_names(const struct look *l, struct buf *out)
+void locks_put_names(const struct scan_context *l, struct buf *out)
 {
     for (uint32_t i = 0; i < l->locks->count && out->size < PROBLEM_TEXT_SIZE / 2; i++) {
         const struct lock k = lock_of(l, &l->locks->locks[i]);

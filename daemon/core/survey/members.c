@@ -7,7 +7,7 @@
 
 /* Returns true if this node is handing over, or waits for the claims of the previous leader to end.
  * The node's `reason` then says so. */
-static bool leadership_moves(const struct look *l)
+static bool leadership_moves(const struct scan_context *l)
 {
     const struct node_public *p = &l->public;
 
@@ -18,7 +18,7 @@ static bool leadership_moves(const struct look *l)
 /* Returns a phrase such as "is far behind" for a voter that lags, or NULL. A learner that catches
  * up is no fault. A report that is older than the membership is ignored, because the voter may
  * still have been a learner then. */
-static const char *lag_text(const struct look *l, const struct node_member_health *m)
+static const char *lag_text(const struct scan_context *l, const struct node_member_health *m)
 {
     static const char *const texts[RAFT_ABILITY_COUNT] = {
         [RAFT_BEHIND] = "is far behind", [RAFT_NEEDS_SNAPSHOT] = "needs a snapshot"};
@@ -73,13 +73,13 @@ static bool has_bad_files(const struct node *node, raft_id id, enum peer_disk di
 }
 
 /* Returns true if the member does not answer only because it, or this node, has just arrived. */
-static bool is_expected(const struct look *l, const struct node_member_health *m)
+static bool is_expected(const struct scan_context *l, const struct node_member_health *m)
 {
     return !m->answers && node_expects_member(l->node, m->id, l->members->by != 0,
                                               l->in->now - l->scan->planned.membership_seen_at);
 }
 
-static struct health_member member_facts(const struct look *l, const struct node_member_health *m,
+static struct health_member member_facts(const struct scan_context *l, const struct node_member_health *m,
                                          const struct mesh *mesh)
 {
     return (struct health_member){.id = m->id,
@@ -96,7 +96,7 @@ static struct health_member member_facts(const struct look *l, const struct node
                                   .lacks = lacks_of(l->members, mesh, m->id)};
 }
 
-void members_facts(const struct look *l, struct health_member *members, struct health_facts *out)
+void members_facts(const struct scan_context *l, struct health_member *members, struct health_facts *out)
 {
     const struct node_health *now = l->members;
     const struct node_public *p = &l->public;
@@ -151,7 +151,7 @@ void members_facts(const struct look *l, struct health_member *members, struct h
 /* Adds a problem if settings that must be the same differ between members. The problem does not
  * degrade the cluster, because a script that changes a setting on one member after the other waits
  * for `health` in between. */
-static void find_differences(const struct look *l)
+static void find_differences(const struct scan_context *l)
 {
     struct health_settings members[RAFT_MEMBERS_MAX];
     struct buf text = BUF_INIT, all = BUF_INIT;
@@ -187,7 +187,7 @@ static void find_differences(const struct look *l)
 
 /* Returns true if the dates in a member's hello show that its certificate needs no renewal yet. Its
  * finding may be older than these dates, or come from 0.9.0, which always warns 14 days ahead. */
-static bool has_fresh_certificate(const struct look *l, raft_id id)
+static bool has_fresh_certificate(const struct scan_context *l, raft_id id)
 {
     const struct peer_tls tls = node_member_tls(l->node, id);
     const struct certificate_dates dates = {(int64_t)tls.valid_from, (int64_t)tls.valid_until};
@@ -198,7 +198,7 @@ static bool has_fresh_certificate(const struct look *l, raft_id id)
 /* Returns true if a member's finding belongs in the list of problems. Without a leader's report,
  * the findings of other members may be outdated. So is the missing lease of a member that no longer
  * leads, which itself lists no_leader. */
-static bool is_listed(const struct look *l, const struct peer_finding *f)
+static bool is_listed(const struct scan_context *l, const struct peer_finding *f)
 {
     if (f->code == PROBLEM_NO_CLAIM) {
         return f->member == l->public.leader;
@@ -209,12 +209,12 @@ static bool is_listed(const struct look *l, const struct peer_finding *f)
     return f->code != PROBLEM_LOST_MEMBERS_RUN && (!l->list->is_partial || f->by == l->self);
 }
 
-void members_find(const struct look *l)
+void members_find(const struct scan_context *l)
 {
     const struct peer_finding *f;
 
     for (uint32_t at = 0; (f = node_next_finding(l->node, &at));) {
-        struct problem_draft draft = look_draft_on(l, f->code, f->member);
+        struct problem_draft draft = scan_draft_for_member(l, f->code, f->member);
 
         draft.is_minor = f->code == PROBLEM_LIMIT_REACHED ||
                          f->code == PROBLEM_APPLICATION_NAME_SHARED ||
@@ -225,7 +225,7 @@ void members_find(const struct look *l)
     }
     for (uint32_t i = 0; i < l->members->count && !l->list->is_partial; i++) {
         const raft_id id = l->members->members[i].id;
-        const struct problem_draft draft = look_draft_on(l, PROBLEM_MEMBER_DRAINED, id);
+        const struct problem_draft draft = scan_draft_for_member(l, PROBLEM_MEMBER_DRAINED, id);
 
         if (node_member_host(l->node, id).is_drained) {
             problem_add(l->list, &draft, "%s is drained", node_label(l->node, id).text);

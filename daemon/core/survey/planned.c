@@ -22,7 +22,7 @@ static uint64_t key_of(const char *condition, raft_id member)
 /* Returns the member that is in maintenance, or 0. A follower learns that the permit was returned
  * before it learns that the member is undrained, so a maintenance lasts until the leader's report
  * is newer than its end. */
-static raft_id find_maintained(const struct look *l)
+static raft_id find_maintained(const struct scan_context *l)
 {
     struct scan_planned *planned = &l->scan->planned;
     const raft_id permitted = node_in_maintenance(l->node, &(struct permit){0});
@@ -39,7 +39,7 @@ static raft_id find_maintained(const struct look *l)
     return planned->maintained;
 }
 
-static void note_maintenance(const struct look *l, struct problem_context *out)
+static void note_maintenance(const struct scan_context *l, struct problem_context *out)
 {
     const raft_id member = find_maintained(l);
 
@@ -52,7 +52,7 @@ static void note_maintenance(const struct look *l, struct problem_context *out)
 
 /* Returns true if the cluster was formed less than SETUP_MS ago. The founders know when it began,
  * and members that join or restart learn that from the leader. */
-static bool is_new_cluster(const struct look *l)
+static bool is_new_cluster(const struct scan_context *l)
 {
     struct scan_planned *planned = &l->scan->planned;
     const uint64_t key = key_of("formation", 0);
@@ -67,7 +67,7 @@ static bool is_new_cluster(const struct look *l)
     return true;
 }
 
-void planned_begin_look(const struct look *l)
+void planned_begin_scan(const struct scan_context *l)
 {
     struct scan_planned *planned = &l->scan->planned;
     const raft_index membership = raft_membership(node_raft(l->node))->index;

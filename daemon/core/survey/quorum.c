@@ -14,7 +14,7 @@
 
 enum { DOWN_MS = 30000 }; /* after this time, a learner is suggested in the place of a voter */
 
-static void find_sites(const struct look *l)
+static void find_sites(const struct scan_context *l)
 {
     const struct sites sites = node_sites(l->node, 0, 0);
     struct buf text = BUF_INIT;
@@ -32,11 +32,11 @@ static void find_sites(const struct look *l)
     buf_done(&text);
 }
 
-static void find_unsteady(const struct look *l)
+static void find_unsteady(const struct scan_context *l)
 {
     MEMBER_EACH (m, l) {
         if (node_is_unsteady(l->node, m->id)) {
-            const struct problem_draft draft = look_draft_on(l, PROBLEM_VOTER_UNSTEADY, m->id);
+            const struct problem_draft draft = scan_draft_for_member(l, PROBLEM_VOTER_UNSTEADY, m->id);
 
             problem_add(l->list, &draft, "%s has dropped out %d times within %s",
                         node_label(l->node, m->id).text, PEER_DROPS_MAX,
@@ -48,7 +48,7 @@ static void find_unsteady(const struct look *l)
 /* ---- A learner in the place of a voter ---- */
 
 /* Appends the member's name if a shell and raftctl would take it for this member, and else its id. */
-static void put_argument(const struct look *l, raft_id id, struct buf *out)
+static void put_argument(const struct scan_context *l, raft_id id, struct buf *out)
 {
     const char *name = node_member_name(l->node, id);
     const bool begins_with_letter = (name[0] | 0x20) >= 'a' && (name[0] | 0x20) <= 'z';
@@ -62,7 +62,7 @@ static void put_argument(const struct look *l, raft_id id, struct buf *out)
     }
 }
 
-static void put_replacement(const struct look *l, raft_id voter, raft_id learner, struct buf *out)
+static void put_replacement(const struct scan_context *l, raft_id voter, raft_id learner, struct buf *out)
 {
     buf_put_str(out, "run raftctl replace-server ");
     put_argument(l, voter, out);
@@ -71,7 +71,7 @@ static void put_replacement(const struct look *l, raft_id voter, raft_id learner
     buf_put_u8(out, '.');
 }
 
-void quorum_advise_on_silence(const struct look *l, struct health_member *members)
+void quorum_advise_on_silence(const struct scan_context *l, struct health_member *members)
 {
     const uint64_t after_ms = node_replace_after(l->node);
     struct buf advice = BUF_INIT;
@@ -107,11 +107,11 @@ void quorum_advise_on_silence(const struct look *l, struct health_member *member
     buf_done(&advice);
 }
 
-static void add_replacement(const struct look *l, raft_id voter, struct node_spare spare)
+static void add_replacement(const struct scan_context *l, raft_id voter, struct node_spare spare)
 {
     const raft_id learner = spare.id;
     const bool is_blocked = spare.obstacle && node_replace_after(l->node);
-    struct problem_draft draft = look_draft_on(l, PROBLEM_LEARNER_CAN_VOTE, voter);
+    struct problem_draft draft = scan_draft_for_member(l, PROBLEM_LEARNER_CAN_VOTE, voter);
     struct buf advice = BUF_INIT;
 
     buf_put_str(&advice, is_blocked ? "Remove that obstacle. Or, to accept it, "
@@ -125,7 +125,7 @@ static void add_replacement(const struct look *l, raft_id voter, struct node_spa
     buf_done(&advice);
 }
 
-static void find_learners(const struct look *l)
+static void find_learners(const struct scan_context *l)
 {
     uint32_t taken = 0;
 
@@ -144,7 +144,7 @@ static void find_learners(const struct look *l)
  * swap stores nothing of its own. It leaves a learner with `auto_promote` that was added before the
  * current membership entry, beside a learner without. A new member that is catching up is no
  * problem. */
-static void find_promotions(const struct look *l)
+static void find_promotions(const struct scan_context *l)
 {
     const struct raft_membership *all = raft_membership(node_raft(l->node));
     const struct raft_member *end = all->members + all->members_count;
@@ -155,7 +155,7 @@ static void find_promotions(const struct look *l)
     }
     for (const struct raft_member *m = all->members; has_demoted && m < end; m++) {
         if (m->auto_promote && m->session < all->index && !membership_is_invitation(&m->store)) {
-            const struct problem_draft draft = look_draft_on(l, PROBLEM_PROMOTION_PENDING, m->id);
+            const struct problem_draft draft = scan_draft_for_member(l, PROBLEM_PROMOTION_PENDING, m->id);
 
             problem_add(l->list, &draft, "%s is to become a voter, but does not vote yet",
                         node_label(l->node, m->id).text);
@@ -165,7 +165,7 @@ static void find_promotions(const struct look *l)
 
 /* ---- After a recovery ---- */
 
-static void find_lost(const struct look *l)
+static void find_lost(const struct scan_context *l)
 {
     raft_id ids[RAFT_MEMBERS_MAX];
     const uint32_t count = node_lost_members(l->node, ids);
@@ -182,7 +182,7 @@ static void find_lost(const struct look *l)
     buf_done(&names);
 }
 
-void quorum_find(const struct look *l)
+void quorum_find(const struct scan_context *l)
 {
     if (!l->list->is_partial) {
         find_lost(l);

@@ -14,14 +14,14 @@ static uint64_t key_of_loss(void)
     return problem_key(PROBLEM_NO_QUORUM, problem_subject(NULL), 0);
 }
 
-bool quorum_loss_awaits_election(const struct look *l)
+bool quorum_loss_awaits_election(const struct scan_context *l)
 {
     const mono_ms missed_at = l->scan->quorum_loss.missed_at;
 
     return missed_at && l->in->now < missed_at + problem_table[PROBLEM_NO_LEADER].delay_ms;
 }
 
-void quorum_loss_begin_look(const struct look *l)
+void quorum_loss_begin_scan(const struct scan_context *l)
 {
     struct scan_quorum_loss *loss = &l->scan->quorum_loss;
     uint64_t age_ms;
@@ -43,7 +43,7 @@ void quorum_loss_begin_look(const struct look *l)
 }
 
 /* Records that the quorum is missing, once that problem has become critical. */
-static void note_loss(const struct look *l)
+static void note_loss(const struct scan_context *l)
 {
     const bool is_missing = l->members->tally.able < l->members->need;
 
@@ -69,7 +69,7 @@ static uint32_t put_consequences(const struct problem_list *list, struct buf *ou
     return count;
 }
 
-static void find_recovery(const struct look *l)
+static void find_recovery(const struct scan_context *l)
 {
     struct buf names = BUF_INIT;
     const uint32_t count = put_consequences(l->list, &names);
@@ -92,7 +92,7 @@ static void find_recovery(const struct look *l)
     buf_done(&names);
 }
 
-void quorum_loss_find(const struct look *l)
+void quorum_loss_find(const struct scan_context *l)
 {
     if (l->list->is_partial) {
         note_loss(l);

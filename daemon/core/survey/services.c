@@ -17,7 +17,7 @@ static uint64_t key_of_term(raft_term term)
     return problem_key(PROBLEM_NO_LEADER, problem_subject(nullptr), 0) + term;
 }
 
-uint64_t outage_unled_ms(const struct look *l)
+uint64_t outage_unled_ms(const struct scan_context *l)
 {
     uint64_t age_ms;
 
@@ -28,7 +28,7 @@ uint64_t outage_unled_ms(const struct look *l)
 /* Fills in what has happened to the leadership since the service records were last advanced. A
  * follower that was cut off has missed nothing under an established leader, because the cluster has
  * kept working. */
-static void find_change(struct look *l)
+static void find_change(struct scan_context *l)
 {
     const struct service_table *t = l->services;
     const bool leads = l->members->by == l->self, is_new_term = t->term != l->public.term;
@@ -67,7 +67,7 @@ void problem_scan_resume(struct problem_scan *scan, const struct past_problems *
 /* Forgets the outages inherited from the previous process, unless this node is the first leader
  * that it has seen, because the cluster may have worked without it. They also expire after
  * SERVICE_START_MS, because a service that stays away that long was stopped on purpose. */
-static void expire_resumed(const struct look *l)
+static void expire_resumed(const struct scan_context *l)
 {
     const bool is_elected = l->members->by == l->self && !node_was_handed_over(l->node);
 
@@ -79,19 +79,19 @@ static void expire_resumed(const struct look *l)
 /* Continues an outage in a new service record, if the previous process or a leader of 0.9.0 knows
  * of one. Such a leader sends no records, but the start times of an outage under `key` and
  * `~key`. */
-static void resume(const struct look *l, struct service_status *s)
+static void resume(const struct scan_context *l, struct service_status *s)
 {
     uint64_t age_ms;
 
     if (start_times_find(l->list->start_times, ~s->key, &age_ms) && age_ms >= SERVICE_CRITICAL_MS &&
         start_times_find(l->list->start_times, s->key, &age_ms)) {
-        service_note_outage(s, age_ms, look_time(l));
+        service_note_outage(s, age_ms, scan_time(l));
     }
     for (struct resumed_outage *o = l->scan->resumed; o < l->scan->resumed + PROBLEMS_MAX;
          o++) {
         if (o->key == s->key) {
             age_ms = l->in->wall_ms - min_u64(l->in->wall_ms, o->since_ms);
-            service_note_outage(s, max_u64(age_ms, SERVICE_CRITICAL_MS), look_time(l));
+            service_note_outage(s, max_u64(age_ms, SERVICE_CRITICAL_MS), scan_time(l));
             o->key = 0;
         }
     }
@@ -99,7 +99,7 @@ static void resume(const struct look *l, struct service_status *s)
 
 /* ---- A poll ---- */
 
-void services_begin_look(struct look *l)
+void services_begin_scan(struct scan_context *l)
 {
     struct start_times *start_times = l->list->start_times;
 
@@ -109,22 +109,22 @@ void services_begin_look(struct look *l)
         find_change(l);
         l->services->polls++;
         if (l->services->term == 0) {
-            l->services->began_at = look_time(l) - (service_time)l->unled_ms;
+            l->services->began_at = scan_time(l) - (service_time)l->unled_ms;
         }
     }
     start_times->has_new_leader = l->leader_ms < OUTAGE_NEW_LEADER_MS;
 }
 
-void services_end_look(const struct look *l)
+void services_end_scan(const struct scan_context *l)
 {
     l->scan->was_partial = l->list->is_partial;
     if (!l->list->is_partial) {
         l->scan->has_polled = true;
-        services_end_poll(l->services, l->public.term, l->members->by == l->self, look_time(l));
+        services_end_poll(l->services, l->public.term, l->members->by == l->self, scan_time(l));
     }
 }
 
-bool services_any_starts(const struct look *l)
+bool services_any_starts(const struct scan_context *l)
 {
     SERVICE_RECORD_EACH (r, l->services) {
         const enum service_state state = r->status.state;
@@ -137,12 +137,12 @@ bool services_any_starts(const struct look *l)
     return false;
 }
 
-struct service_record *services_open(const struct look *l, uint64_t key)
+struct service_record *services_open(const struct scan_context *l, uint64_t key)
 {
     struct service_record *r = services_get(l->services, key);
 
     if (!r) {
-        r = services_add(l->services, key, look_time(l));
+        r = services_add(l->services, key, scan_time(l));
         resume(l, &r->status);
     }
     r->poll = l->services->polls;
@@ -156,12 +156,12 @@ static const char *kind_of(const struct problem_draft *draft)
     return problem_kind_word(problem_table[draft->code].kind);
 }
 
-struct problem_draft services_draft(const struct look *l, const struct service_record *r,
+struct problem_draft services_draft(const struct scan_context *l, const struct service_record *r,
                                     struct problem_draft draft)
 {
     const struct service_status *s = &r->status;
     const struct service_failure *failure = service_present_failure(r);
-    const service_time now = look_time(l);
+    const service_time now = scan_time(l);
 
     draft.cause = failure ? &failure->cause : nullptr;
     draft.cause_member = failure ? failure->member : 0;
@@ -177,12 +177,12 @@ struct problem_draft services_draft(const struct look *l, const struct service_r
     return draft;
 }
 
-void services_note_failure(const struct look *l, struct service_record *r,
+void services_note_failure(const struct scan_context *l, struct service_record *r,
                            const struct problem_draft *draft)
 {
     const struct service_failure *f =
         r->obstacle.cause.code == CAUSE_UNREADY ? &r->obstacle : &r->last_failure;
-    const service_time now = look_time(l);
+    const service_time now = scan_time(l);
     const bool is_down = service_is_down(&r->status, now);
 
     if (is_down) {
@@ -222,16 +222,16 @@ static bool lacks_leader_critically(const struct problem_list *list)
 
 /* Returns how much of an outage counts on a member without a leader. That member cannot see whether
  * a young instance has kept running, so the time since its last poll counts. */
-static uint64_t recalled_ms(const struct look *l, const struct service_status *s)
+static uint64_t recalled_ms(const struct scan_context *l, const struct service_status *s)
 {
     const service_time polled_at = l->services->polled_at;
 
     return s->state == SERVICE_PROVING
-               ? service_counted_ms(s, polled_at) + (uint64_t)(look_time(l) - polled_at)
-               : service_counted_ms(s, look_time(l));
+               ? service_counted_ms(s, polled_at) + (uint64_t)(scan_time(l) - polled_at)
+               : service_counted_ms(s, scan_time(l));
 }
 
-void services_recall(const struct look *l, uint64_t key, struct problem_draft draft)
+void services_recall(const struct scan_context *l, uint64_t key, struct problem_draft draft)
 {
     const struct service_record *r = services_get(l->services, key);
 
@@ -245,7 +245,7 @@ void services_recall(const struct look *l, uint64_t key, struct problem_draft dr
                     kind_of(&draft), problem_name(draft.subject).text);
     } else if (r && r->status.state == SERVICE_UNCONFIRMED && !lacks_leader_critically(l->list)) {
         draft = services_draft(l, r, draft);
-        draft.lasted_ms = service_age_ms(&r->status, SERVICE_DOUBTED, look_time(l));
+        draft.lasted_ms = service_age_ms(&r->status, SERVICE_DOUBTED, scan_time(l));
         problem_add(
             l->list, &draft,
             "the holder of the %s %s had not been heard from when this member last had a leader",
@@ -256,7 +256,7 @@ void services_recall(const struct look *l, uint64_t key, struct problem_draft dr
 /* Adds the warning that a service has no standby, if it needs one or the warning is already open. A
  * warning about a lost standby that is not needed ends after a day, because the operator may have
  * removed it on purpose. */
-static void warn_of_no_standby(const struct look *l, const struct problem_draft *draft,
+static void warn_of_no_standby(const struct scan_context *l, const struct problem_draft *draft,
                                bool needs_one)
 {
     uint64_t age_ms;
@@ -269,7 +269,7 @@ static void warn_of_no_standby(const struct look *l, const struct problem_draft 
     }
 }
 
-void services_check_standbys(const struct look *l, const struct service_record *r,
+void services_check_standbys(const struct scan_context *l, const struct service_record *r,
                              struct problem_draft draft, bool needs_one)
 {
     const struct service_failure *failure = &r->last_failure;

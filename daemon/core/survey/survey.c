@@ -4,7 +4,7 @@
 
 /* Each function adds one family of problems. Among equally bad problems, the list keeps this
  * order. */
-static void (*const families[])(const struct look *l) = {applications_find, locks_find,
+static void (*const families[])(const struct scan_context *l) = {applications_find, locks_find,
                                                          members_find, quorum_find, jobs_find};
 
 struct sentences { /* texts that the health facts borrow */
@@ -13,7 +13,7 @@ struct sentences { /* texts that the health facts borrow */
 
 /* Fills in the texts of the health facts. It splits the node's reason into the problems that it
  * names, and adds the texts on the quota, the advice and the affected services. */
-static void add_sentences(const struct look *l, struct sentences *s, struct health_facts *facts)
+static void add_sentences(const struct scan_context *l, struct sentences *s, struct health_facts *facts)
 {
     const char *rest = l->public.reason + l->public.two_clusters_at;
     const char *advice = l->list->is_partial ? node_quorum_advice(l->node, NULL) : NULL;
@@ -37,7 +37,7 @@ static void add_sentences(const struct look *l, struct sentences *s, struct heal
     facts->services = buf_str(&s->services);
 }
 
-static void judge(const struct look *l, struct buf *line)
+static void judge(const struct scan_context *l, struct buf *line)
 {
     struct health_member members[RAFT_MEMBERS_MAX];
     struct sentences sentences = {0};
@@ -61,7 +61,7 @@ static void judge(const struct look *l, struct buf *line)
 
 /* Raises the finding no_claim if this leader has had no lease for a while. The followers need that
  * finding, because they hear the leader and would find nothing wrong themselves. */
-static void note_lease(struct problem_scan *scan, struct node *node, const struct look *l)
+static void note_lease(struct problem_scan *scan, struct node *node, const struct scan_context *l)
 {
     enum { NO_LEASE_TIMEOUT_MS = 3000 }; /* a new leader needs a commit first */
     const bool lacks = l->public.state == NODE_LEADER && !l->public.leader;
@@ -76,7 +76,7 @@ static void note_lease(struct problem_scan *scan, struct node *node, const struc
 void problem_scan_run(struct problem_scan *scan, struct node *node, const struct scan_input *in,
                  struct scan_result *out, struct buf *line)
 {
-    struct look l = {.scan = scan,
+    struct scan_context l = {.scan = scan,
                      .node = node,
                      .in = in,
                      .self = node_id(node),
@@ -97,10 +97,10 @@ void problem_scan_run(struct problem_scan *scan, struct node *node, const struct
     l.list->is_partial =
         !out->members.by || !l.public.leader || l.public.is_behind || l.public.is_cut_off;
     start_times_begin_scan(l.list->start_times, in->now);
-    services_begin_look(&l);
-    planned_begin_look(&l);
-    quorum_loss_begin_look(&l);
+    services_begin_scan(&l);
+    planned_begin_scan(&l);
+    quorum_loss_begin_scan(&l);
     judge(&l, line);
     start_times_end_scan(l.list->start_times, !l.list->is_partial);
-    services_end_look(&l);
+    services_end_scan(&l);
 }

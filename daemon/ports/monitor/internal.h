@@ -38,7 +38,7 @@ struct monitor {
         struct monitor_calls calls;
         uint32_t count;
         uint64_t mark;   /* overview_mark() as of the last overview */
-        mono_ms look_at; /* `mark` is not compared before this time */
+        mono_ms check_at; /* `mark` is not compared before this time */
         mono_ms beat_at, overview_at;
     } viewers;
     uint32_t watchers, checks;

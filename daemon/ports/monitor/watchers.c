@@ -247,13 +247,13 @@ static mono_ms viewers_due(const struct monitor *m)
 
 static void viewers_turn(struct monitor *m)
 {
-    if (m->viewers.count == 0 || m->now < mono_earlier(m->viewers.look_at, viewers_due(m))) {
+    if (m->viewers.count == 0 || m->now < mono_earlier(m->viewers.check_at, viewers_due(m))) {
         return;
     }
-    m->viewers.look_at = m->now + MONITOR_VIEW_MIN_MS;
+    m->viewers.check_at = m->now + MONITOR_VIEW_MIN_MS;
     if (m->ops.overview_mark(m->ops.server) != m->viewers.mark) {
         /* Not at once, or each handover would show as a moment without a leader. */
-        m->viewers.overview_at = mono_earlier(m->viewers.overview_at, m->viewers.look_at);
+        m->viewers.overview_at = mono_earlier(m->viewers.overview_at, m->viewers.check_at);
     }
     if (m->now >= m->viewers.overview_at) {
         viewers_send(m, put_overview);

@@ -342,7 +342,7 @@ bool owners_has_list(const struct owners *o)
     return o->mount && o->paths_count > 0;
 }
 
-static void look_up(struct origin *origin, int fd)
+static void identify_client(struct origin *origin, int fd)
 {
     struct ucred peer;
     socklen_t size = sizeof peer;
@@ -365,7 +365,7 @@ void owners_check_listed(struct owners *o, struct call *call, struct origin *ori
         return;
     }
     if (!origin->list) {
-        look_up(origin, fd);
+        identify_client(origin, fd);
     }
     bool is_due = origin->list != o->list && (origin->pid || origin->group);
     origin->list = o->list;

@@ -45,7 +45,7 @@ bool endpoint_is_loopback(const struct host_port *a)
 
 /* Resolves the host into `*list`, which the caller frees. Returns 0, or an error of
  * getaddrinfo(). */
-static int look_up(const struct host_port *a, struct addrinfo **list)
+static int lookup_host(const struct host_port *a, struct addrinfo **list)
 {
     *list = NULL;
     return getaddrinfo(a->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, list);
@@ -56,7 +56,7 @@ static struct addrinfo *resolve(const struct host_port *a)
 {
     struct addrinfo *list;
 
-    return look_up(a, &list) ? NULL : list;
+    return lookup_host(a, &list) ? NULL : list;
 }
 
 bool endpoint_is_numeric(const char *text)
@@ -95,7 +95,7 @@ enum endpoint_match endpoint_resolves_to(const char *word, const char *address)
         given.port != member.port) {
         return ENDPOINT_OTHER;
     }
-    const int code = look_up(&given, &list);
+    const int code = lookup_host(&given, &list);
     if (code) {
         return code == EAI_AGAIN ? ENDPOINT_UNKNOWN : ENDPOINT_OTHER;
     }

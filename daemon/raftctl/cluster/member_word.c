@@ -121,7 +121,7 @@ static json_t *ask(const struct search *s, struct admin_request req, struct ctl_
 /* Fetches the member list with `req`, and collects the members that match by name or address.
  * Callers try `members` before `status`, because `status` includes the leader's claim, which would
  * delay a handover. */
-static int look(struct search *s, struct admin_request req, struct ctl_error *e)
+static int fetch_and_match(struct search *s, struct admin_request req, struct ctl_error *e)
 {
     cluster_view_take(&s->view, ask(s, req, e));
     s->unknown = NULL;
@@ -141,13 +141,13 @@ static bool means_self(const struct search *s)
 /* Repeats the search after a linearizable read, because this node may not know of a new member yet,
  * and also compares through DNS. A removed node can only confirm that it is itself no longer a
  * member. */
-static int look_closely(struct search *s, struct ctl_error *e)
+static int match_after_fresh_read(struct search *s, struct ctl_error *e)
 {
     struct ctl_error unread = {0};
 
     json_decref(
         ask(s, (struct admin_request){.command = "list", .limit = 1, .keys_only = true}, &unread));
-    if (look(s, (struct admin_request){.command = "status"}, e)) {
+    if (fetch_and_match(s, (struct admin_request){.command = "status"}, e)) {
         return e->code;
     }
     if (s->view.is_removed && means_self(s)) {
@@ -203,8 +203,8 @@ int member_word_resolve(struct ctl *ctl, const struct command *command, struct a
     if (*id || !req->text[0]) {
         return 0;
     }
-    int code = look(&s, (struct admin_request){.command = "members"}, e);
-    code = code || s.count ? code : look_closely(&s, e);
+    int code = fetch_and_match(&s, (struct admin_request){.command = "members"}, e);
+    code = code || s.count ? code : match_after_fresh_read(&s, e);
     if (id == &req->replaces) {
         pass_newcomer(&s, req->address);
     }

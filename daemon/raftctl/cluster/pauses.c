@@ -17,7 +17,7 @@
 #include "raftctl/cluster/step_down.h"
 
 enum {
-    LOOK_MS_MAX = 50,
+    POLL_MS_MAX = 50,
     RETURN_MS = 3000, /* time for the standbys to learn that the pause has ended */
     HOLDERS_MAX = 4,  /* `resume` waits for at most this many successive holders */
 };
@@ -82,7 +82,7 @@ static bool is_done(const struct wait *w)
             mono_now_ms() >= w->began + RETURN_MS);
 }
 
-static int look(struct wait *w, struct ctl_error *e)
+static int poll_lock(struct wait *w, struct ctl_error *e)
 {
     struct command question = *w->inv->command;
 
@@ -141,8 +141,8 @@ static int await_settled(struct wait *w, struct ctl_error *e)
             has_printed = true;
         }
         buf_done(&text);
-        (void)wait_again(deadline, min_u64(1 + waited / 10, LOOK_MS_MAX));
-        const int code = look(w, e);
+        (void)wait_again(deadline, min_u64(1 + waited / 10, POLL_MS_MAX));
+        const int code = poll_lock(w, e);
         if (code && !ctl_may_pass(code)) {
             return code;
         }
@@ -152,7 +152,7 @@ static int await_settled(struct wait *w, struct ctl_error *e)
 }
 
 /* Sends the pause or resume request, and keeps the answer in `w->lock`. Then makes the request
- * conditional on the answer's revision, so that look() can repeat it without changing anything. */
+ * conditional on the answer's revision, so that poll_lock() can repeat it without changing anything. */
 static int change(struct wait *w, bool force, struct ctl_error *e)
 {
     w->request.force = force;
@@ -189,8 +189,8 @@ static int await_first(struct wait *w, struct ctl_error *e)
     mono_ms deadline = ctl_deadline(limit_ms);
 
     while (answer_says(w->lock, "expected") && !(fence_of(w->lock) && is_done(w)) &&
-           wait_again(deadline, LOOK_MS_MAX)) {
-        const int code = look(w, e);
+           wait_again(deadline, POLL_MS_MAX)) {
+        const int code = poll_lock(w, e);
         if (code && !ctl_may_pass(code)) {
             return code;
         }

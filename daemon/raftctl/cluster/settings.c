@@ -14,7 +14,7 @@
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/site_warning.h"
 
-enum { HELLO_MS = 1000, LOOK_MS = 50 };
+enum { HELLO_MS = 1000, POLL_MS = 50 };
 
 int fill_log_level(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
 {
@@ -117,7 +117,7 @@ void advise_of_differences(struct ctl *ctl, const struct invocation *inv, const 
     do {
         json_decref(status);
         status = command_query(ctl, "status", (struct admin_request){0}, &ignored);
-    } while (awaits_hello(status, id) && wait_again(until, LOOK_MS));
+    } while (awaits_hello(status, id) && wait_again(until, POLL_MS));
     ANSWER_FOREACH (text, json_object_get(json_object_get(status, "health"), "differences")) {
         if (json_is_string(text)) {
             command_warn(ctl, inv->command, json_string_value(text));

@@ -20,7 +20,7 @@
 #include "raftctl/cluster/step_down.h"
 
 /* the longest interval between two polls of the holder; the first ones are shorter */
-enum { LOOK_MS_MAX = 50 };
+enum { POLL_MS_MAX = 50 };
 
 /* ---- Holders, as raftd reports them. NULL means that the lock is free ---- */
 
@@ -75,7 +75,7 @@ static bool is_starting(const struct wait *w)
            !answer_says(w->now, "failing");
 }
 
-static int look(struct wait *w, struct ctl_error *e)
+static int poll_holder(struct wait *w, struct ctl_error *e)
 {
     json_t *now = command_query(w->ctl, "holder", (struct admin_request){.key = w->name}, e);
 
@@ -138,12 +138,12 @@ static int give_up(const struct wait *w, struct ctl_error *e)
     return e->code;
 }
 
-static int keep_looking(struct wait *w, struct buf *printed, struct ctl_error *e)
+static int poll_until_moved(struct wait *w, struct buf *printed, struct ctl_error *e)
 {
     uint64_t deadline = ctl_deadline(w->limit_ms);
 
     for (;;) {
-        int code = look(w, e);
+        int code = poll_holder(w, e);
         uint64_t waited = mono_now_ms() - w->began;
 
         if (code ? !ctl_may_pass(code) : has_left(w) && !is_starting(w)) {
@@ -156,7 +156,7 @@ static int keep_looking(struct wait *w, struct buf *printed, struct ctl_error *e
         if (waited >= PROGRESS_CALM_MS) {
             note_wait(w, printed);
         }
-        (void)wait_again(deadline, min_u64(1 + waited / 10, LOOK_MS_MAX));
+        (void)wait_again(deadline, min_u64(1 + waited / 10, POLL_MS_MAX));
     }
 }
 
@@ -172,7 +172,7 @@ static int await_next(struct wait *w, const struct invocation *inv, struct ctl_e
                   (inv->set[OPT_TIMEOUT] ? 0 : 2 * answer_number(w->previous, "ttl_ms", 0));
     w->answers_extend_limit = w->chosen && !inv->set[OPT_TIMEOUT];
     w->now = json_deep_copy(w->previous);
-    int code = keep_looking(w, &printed, e);
+    int code = poll_until_moved(w, &printed, e);
     buf_done(&printed);
     return code;
 }

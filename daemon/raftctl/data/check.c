@@ -46,10 +46,10 @@ static json_t *members_json(const struct raft_membership *m)
     return list;
 }
 
-static json_t *look_json(const struct look *l)
+static json_t *summary_json(const struct dir_summary *l)
 {
     const struct store_found *f = &l->found;
-    const struct raft_member *member = look_member(l);
+    const struct raft_member *member = dir_summary_member(l);
     json_t *all = json_pack("{s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "ok", 1, "format",
                             ctl_number(f->format), "used_by", text_json(f->used_by), "node_id",
                             ctl_number(f->id), "store_id", uuid_json(&f->store), "cluster_id",
@@ -67,7 +67,7 @@ static json_t *look_json(const struct look *l)
     json_t *members = json_pack(
         "{s:o, s:o, s:o, s:b}", "membership_index", ctl_number(f->membership_index), "members",
         members_json(&l->membership), "role", member ? json_string(role_text(member)) : json_null(),
-        "removed", look_removed(l) != 0);
+        "removed", dir_summary_removed_at(l) != 0);
 
     (void)json_object_update_new(all, log);
     (void)json_object_update_new(all, state);
@@ -97,7 +97,7 @@ static void put_log(const struct store_found *f, struct buf *out)
                f->last_term, f->last, f->last_chain);
 }
 
-static void put_members(const struct look *l, struct buf *out)
+static void put_members(const struct dir_summary *l, struct buf *out)
 {
     const struct raft_membership *m = &l->membership;
 
@@ -105,16 +105,16 @@ static void put_members(const struct look *l, struct buf *out)
         const struct raft_member *member = &m->members[i];
         buf_printf(out, "%s%" PRIu32 " %s %s%s\n", i ? "          " : "members   ", member->id,
                    role_text(member), member->address,
-                   member == look_member(l) ? " (this node)" : "");
+                   member == dir_summary_member(l) ? " (this node)" : "");
     }
-    if (look_removed(l)) {
-        buf_printf(out, "          this node was removed by entry %" PRIu64 "\n", look_removed(l));
-    } else if (m->members_count && !look_member(l)) {
+    if (dir_summary_removed_at(l)) {
+        buf_printf(out, "          this node was removed by entry %" PRIu64 "\n", dir_summary_removed_at(l));
+    } else if (m->members_count && !dir_summary_member(l)) {
         buf_put_str(out, "          this node is not one of them\n");
     }
 }
 
-static void put_text(const struct look *l, struct buf *out)
+static void put_text(const struct dir_summary *l, struct buf *out)
 {
     const struct store_found *f = &l->found;
 
@@ -164,13 +164,13 @@ static int report_problem(const struct ctl *ctl, const char *verdict, const char
 
 /* Describes a damaged state beside an intact log in `reason`, and says whether raftd can rebuild
  * it. */
-static void put_bad_state(const struct look *l, struct buf *reason)
+static void put_bad_state(const struct dir_summary *l, struct buf *reason)
 {
     if (l->state_why[0]) {
         reason->size = 0;
         buf_put_str(reason, l->state_why);
     }
-    buf_put_str(reason, look_is_whole_log(l)
+    buf_put_str(reason, dir_summary_has_whole_log(l)
                             ? "; the log is intact and holds all entries: raftd makes a new state "
                               "from it"
                             : "; the log does not hold all entries: " RD_REBUILD_NODE);
@@ -178,19 +178,19 @@ static void put_bad_state(const struct look *l, struct buf *reason)
 
 static int check_directory(const struct ctl *ctl, const char *data_dir, struct ctl_error *e)
 {
-    struct look *look = mem_zalloc(sizeof *look);
+    struct dir_summary *summary = mem_zalloc(sizeof *summary);
     struct buf reason = BUF_INIT;
     struct buf out = BUF_INIT;
-    int code = child_run(data_dir, look_at_dir, data_dir, look, sizeof *look, &reason);
+    int code = child_run(data_dir, dir_summary_read, data_dir, summary, sizeof *summary, &reason);
 
-    if (code == 0 && look->state_is_bad) {
-        put_bad_state(look, &reason);
+    if (code == 0 && summary->state_is_bad) {
+        put_bad_state(summary, &reason);
         code = -RD_ECORRUPT;
     }
     if (code == 0 && ctl->json) {
-        code = ctl_print_json(look_json(look), e);
+        code = ctl_print_json(summary_json(summary), e);
     } else if (code == 0) {
-        put_text(look, &out);
+        put_text(summary, &out);
         code = ctl_print(&out, e);
     } else if (code == -RD_ECORRUPT || code == -RD_EFORMAT) {
         code = report_problem(ctl, code == -RD_EFORMAT ? "not for this version" : "not sound",
@@ -199,7 +199,7 @@ static int check_directory(const struct ctl *ctl, const char *data_dir, struct c
         code = child_fail(e, code, &reason);
     }
     buf_done(&reason);
-    mem_free(look);
+    mem_free(summary);
     return code;
 }
 

@@ -12,7 +12,7 @@ static int load_row(void *state, const void *key, size_t key_size, const void *v
     return state_load_row(state, key, key_size, value, value_size);
 }
 
-int look_load(struct store_offline *o, struct state *state)
+int dir_load_state(struct store_offline *o, struct state *state)
 {
     const struct store_mark *mark = &store_offline_found(o)->mark;
     int code = store_offline_rows(o, load_row, state);
@@ -23,7 +23,7 @@ int look_load(struct store_offline *o, struct state *state)
     return code;
 }
 
-struct store_row *look_store_rows(const struct state_rows *rows)
+struct store_row *dir_convert_rows(const struct state_rows *rows)
 {
     struct store_row *out = mem_alloc(rows->count * sizeof *out);
 
@@ -41,7 +41,7 @@ struct store_row *look_store_rows(const struct state_rows *rows)
 enum { PART_BYTES = 4 << 20 }; /* of the rows in one transaction */
 
 struct founding_writer {
-    const struct look_founding *founding;
+    const struct new_store *founding;
     void *position; /* of state_data_rows_part() */
     struct state_rows rows;
     struct store_row *store_rows; /* they point into `rows` */
@@ -54,7 +54,7 @@ static bool next_rows(void *writer, struct store_checkpoint *part)
     state_rows_clear(&w->rows);
     w->position = state_data_rows_part(w->founding->state, w->position, PART_BYTES, &w->rows);
     mem_free(w->store_rows);
-    part->rows = w->store_rows = look_store_rows(&w->rows);
+    part->rows = w->store_rows = dir_convert_rows(&w->rows);
     part->rows_count = w->rows.count;
     return w->position != NULL;
 }
@@ -71,9 +71,9 @@ static struct blob *lone_membership(const void *writer, const struct uuid *store
     return data;
 }
 
-int look_found(const void *founding, void *answer)
+int new_store_create(const void *founding, void *answer)
 {
-    const struct look_founding *f = founding;
+    const struct new_store *f = founding;
     struct founding_writer w = {.founding = f};
 
     (void)answer;
@@ -92,11 +92,11 @@ int look_found(const void *founding, void *answer)
     return code;
 }
 
-static void look_at_rows(struct store_offline *o, struct look *out)
+static void verify_rows(struct store_offline *o, struct dir_summary *out)
 {
     const struct store_mark *mark = &store_offline_found(o)->mark;
     struct state *state = state_new();
-    int code = look_load(o, state);
+    int code = dir_load_state(o, state);
 
     if (code != 0) {
         out->state_is_bad = true;
@@ -108,7 +108,7 @@ static void look_at_rows(struct store_offline *o, struct look *out)
     state_free(state);
 }
 
-int look_at(struct store_offline *o, struct look *out)
+int dir_summary_from_store(struct store_offline *o, struct dir_summary *out)
 {
     const struct store_found *f = store_offline_found(o);
 
@@ -125,31 +125,31 @@ int look_at(struct store_offline *o, struct look *out)
         }
     }
     if (!out->state_is_bad) {
-        look_at_rows(o, out);
+        verify_rows(o, out);
     }
     return 0;
 }
 
-int look_at_dir(const void *data_dir, void *look)
+int dir_summary_read(const void *data_dir, void *summary)
 {
     struct store_offline *o;
     int code = store_offline_open(data_dir, false, &o);
 
     if (code == 0) {
-        code = look_at(o, look);
+        code = dir_summary_from_store(o, summary);
         store_offline_close(o);
     }
     return code;
 }
 
-const struct raft_member *look_member(const struct look *l)
+const struct raft_member *dir_summary_member(const struct dir_summary *l)
 {
     const struct raft_member *m = membership_find(&l->membership, l->found.id);
 
     return m && uuid_equal(&m->store, &l->found.store) ? m : NULL;
 }
 
-raft_index look_removed(const struct look *l)
+raft_index dir_summary_removed_at(const struct dir_summary *l)
 {
     const struct raft_tombstone *t =
         membership_tombstone(&l->membership, l->found.id, &l->found.store);
@@ -157,7 +157,7 @@ raft_index look_removed(const struct look *l)
     return t ? t->index : 0;
 }
 
-bool look_is_whole_log(const struct look *l)
+bool dir_summary_has_whole_log(const struct dir_summary *l)
 {
     return l->found.base.index == 0;
 }

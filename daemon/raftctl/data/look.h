@@ -8,45 +8,45 @@
 #include "core/state/state.h"
 #include "store/offline.h"
 
-enum { LOOK_WHY_SIZE = 512 };
+enum { DIR_SUMMARY_WHY_SIZE = 512 };
 
-struct look {
+struct dir_summary {
     struct store_found found; /* its pointers are NULL */
     bool has_membership;
     struct raft_membership membership; /* the newest in the log, committed or not */
     bool state_is_bad;                 /* the rows of the state cannot be used */
-    char state_why[LOOK_WHY_SIZE];     /* the reason; "" if it is in the store's log */
+    char state_why[DIR_SUMMARY_WHY_SIZE];     /* the reason; "" if it is in the store's log */
 };
 
 /* Summarizes an open store in `out`. Runs in a child (see child.h). Returns 0, or a negative code.
  * A damaged state is not an error here. */
-int look_at(struct store_offline *o, struct look *out);
-/* Opens the store in `data_dir` and summarizes it like look_at(). This is a child_job. */
-int look_at_dir(const void *data_dir, void *look);
+int dir_summary_from_store(struct store_offline *o, struct dir_summary *out);
+/* Opens the store in `data_dir` and summarizes it like dir_summary_from_store(). This is a child_job. */
+int dir_summary_read(const void *data_dir, void *summary);
 
 /* Loads the rows into a new state, and compares its digest with the one that was stored. */
-int look_load(struct store_offline *o, struct state *state);
+int dir_load_state(struct store_offline *o, struct state *state);
 /* Converts the state's rows to the array that the store takes. Its items point into `rows`, and the
  * caller frees the array. */
-struct store_row *look_store_rows(const struct state_rows *rows);
+struct store_row *dir_convert_rows(const struct state_rows *rows);
 
-struct look_founding { /* the store of a new cluster */
+struct new_store { /* the store of a new cluster */
     const char *data_dir;
     struct uuid cluster;
     struct raft_member self; /* its only member */
     struct state *state;
     struct raft_point at; /* the log begins after this point */
 };
-/* Creates the store of a new cluster from a struct look_founding. This is a child_job without an
+/* Creates the store of a new cluster from a struct new_store. This is a child_job without an
  * answer. */
-int look_found(const void *founding, void *answer);
+int new_store_create(const void *founding, void *answer);
 
 /* Returns this node's entry in the stored membership, or NULL if it is not a member with this
  * store. */
-const struct raft_member *look_member(const struct look *l);
+const struct raft_member *dir_summary_member(const struct dir_summary *l);
 /* Returns the index of the entry that removed this node, or 0 if it was not removed. */
-raft_index look_removed(const struct look *l);
+raft_index dir_summary_removed_at(const struct dir_summary *l);
 /* Returns true if the log still has all entries, so that the state can be rebuilt from it. */
-bool look_is_whole_log(const struct look *l);
+bool dir_summary_has_whole_log(const struct dir_summary *l);
 
 #endif

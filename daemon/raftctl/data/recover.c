@@ -30,7 +30,7 @@ struct asked {
 };
 
 struct plan { /* the answer of the child */
-    struct look look;
+    struct dir_summary summary;
     struct raft_membership after;
     struct numbers numbers;
     struct leased leased;
@@ -105,17 +105,17 @@ static const char *put_members(const struct raft_membership *m,
     return buf_str(out);
 }
 
-static int check_data(const struct asked *a, const struct look *l, struct ctl_error *e)
+static int check_data(const struct asked *a, const struct dir_summary *l, struct ctl_error *e)
 {
     raft_id id = l->found.id;
 
-    if (l->state_is_bad && !look_is_whole_log(l)) {
+    if (l->state_is_bad && !dir_summary_has_whole_log(l)) {
         return ctl_fail(
             e, -RD_EINVALID,
             "the state on disk is damaged and the log does not hold all entries (raftctl "
             "check says more): recover from another survivor, or restore a backup");
     }
-    if (look_member(l)) {
+    if (dir_summary_member(l)) {
         return 0;
     }
     if (!l->has_membership) {
@@ -124,11 +124,11 @@ static int check_data(const struct asked *a, const struct look *l, struct ctl_er
                         ", is in no cluster: recover from the data of a member",
                         a->data_dir, id);
     }
-    if (look_removed(l)) {
+    if (dir_summary_removed_at(l)) {
         return ctl_fail(e, -RD_EREMOVED,
                         "node %" PRIu32 ", whose data is in %s, was removed from the cluster by "
                         "entry %" PRIu64 ": recover from the data of a member",
-                        id, a->data_dir, look_removed(l));
+                        id, a->data_dir, dir_summary_removed_at(l));
     }
     return ctl_fail(e, -RD_EUNCONFIGURED,
                     "node %" PRIu32 ", whose data is in %s, is not in the newest membership it "
@@ -137,7 +137,7 @@ static int check_data(const struct asked *a, const struct look *l, struct ctl_er
 }
 
 /* Fails unless each node of --members is a member that has joined, and this node is among them. */
-static int check_listed(const struct asked *a, const struct look *l, struct ctl_error *e)
+static int check_listed(const struct asked *a, const struct dir_summary *l, struct ctl_error *e)
 {
     for (const struct survivor *s = a->members; s < a->members + a->count; s++) {
         const struct raft_member *member = membership_find(&l->membership, s->id);
@@ -187,11 +187,11 @@ static int check_addresses(struct plan *p)
  * tombstone. */
 static int make_plan(const struct asked *a, struct plan *p)
 {
-    const struct raft_membership *before = &p->look.membership;
+    const struct raft_membership *before = &p->summary.membership;
     struct raft_membership *m = &p->after;
 
     *m = *before;
-    m->index = p->look.found.last + 1;
+    m->index = p->summary.found.last + 1;
     for (uint32_t i = 0; i < before->members_count; i++) {
         const raft_id id = before->members[i].id;
         const struct survivor *stays = listed(a, id);
@@ -280,7 +280,7 @@ static int write_snapshot(struct store_offline *o, const struct plan *p, struct 
 {
     replay_membership(r, &p->after);
     eviction_after_loss(r->state, p->numbers.revision, &r->rows);
-    struct store_row *rows = look_store_rows(&r->rows);
+    struct store_row *rows = dir_convert_rows(&r->rows);
     const struct store_checkpoint state = {
         .format = store_format_for(state_level(r->state)),
         .anew = r->anew,
@@ -301,14 +301,14 @@ static int write_snapshot(struct store_offline *o, const struct plan *p, struct 
 static int carry_out(struct store_offline *o, const struct asked *a, struct plan *p)
 {
     struct replay r = {.state = state_new(),
-                       .anew = p->look.state_is_bad || p->look.found.mark.at.index == 0,
+                       .anew = p->summary.state_is_bad || p->summary.found.mark.at.index == 0,
                        .error = &p->refused};
-    int code = r.anew ? 0 : look_load(o, r.state);
+    int code = r.anew ? 0 : dir_load_state(o, r.state);
 
     code = code ? code : store_offline_entries(o, entry_cb, &r);
     if (code == 0) {
-        const struct numbers_stored stored = {state_revision(r.state), p->look.found.term,
-                                              p->look.found.used_by};
+        const struct numbers_stored stored = {state_revision(r.state), p->summary.found.term,
+                                              p->summary.found.used_by};
         code = numbers_choose(&a->wish, &stored, &p->numbers, &p->refused);
         leased_find(r.state, &p->leased);
     }
@@ -330,9 +330,9 @@ static int job(const void *arg, void *answer)
     if (code != 0) {
         return code;
     }
-    code = look_at(o, &p->look);
-    code = code ? code : check_data(a, &p->look, &p->refused);
-    code = code ? code : check_listed(a, &p->look, &p->refused);
+    code = dir_summary_from_store(o, &p->summary);
+    code = code ? code : check_data(a, &p->summary, &p->refused);
+    code = code ? code : check_listed(a, &p->summary, &p->refused);
     code = code ? code : make_plan(a, p);
     code = code ? code : carry_out(o, a, p);
     store_offline_close(o);
@@ -357,11 +357,11 @@ static void note_advice(const struct ctl *ctl, const struct leased *leased)
 static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const struct plan *p,
                            struct ctl_error *e)
 {
-    const struct store_found *f = &p->look.found;
+    const struct store_found *f = &p->summary.found;
     struct buf stay = BUF_INIT;
     struct buf gone = BUF_INIT;
 
-    (void)put_members(&p->look.membership, &p->after, &gone);
+    (void)put_members(&p->summary.membership, &p->after, &gone);
     ctl_note(ctl, "This would change %s, the data of node %" PRIu32 ":", a->data_dir, f->id);
     ctl_note(ctl,
              "  all entries in its log become committed: up to entry %" PRIu64 " of term %" PRIu64,
@@ -423,7 +423,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
     buf_put_str(&out, NUMBERS_EVICTED);
     leased_put_advice(&p->leased, false, &out);
     buf_printf(&out, "\nStart raftd on them%s.",
-               p->after.members_count < p->look.membership.members_count
+               p->after.members_count < p->summary.membership.members_count
                    ? ", then add the others again, with empty data (raftctl invite and join; "
                      "add-server if they were set up by hand)"
                    : "");

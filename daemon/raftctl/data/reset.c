@@ -16,17 +16,17 @@ struct asked {
 };
 
 struct outcome {
-    struct look look; /* explains a refusal */
+    struct dir_summary summary; /* explains a refusal */
     raft_id id;
 };
 
 /* Returns true if the store can be reset without --force: its node was removed, or it is empty and
  * not a member. */
-static bool is_harmless(const struct look *l)
+static bool is_harmless(const struct dir_summary *l)
 {
     const struct store_found *f = &l->found;
 
-    return look_removed(l) || (!look_member(l) && f->term == 0 && f->last == 0);
+    return dir_summary_removed_at(l) || (!dir_summary_member(l) && f->term == 0 && f->last == 0);
 }
 
 /* Checks and resets the store, in the child process. An interrupted reset is not checked again,
@@ -36,19 +36,19 @@ static int job(const void *arg, void *answer)
     const struct asked *a = arg;
     struct outcome *out = answer;
     bool allowed = a->force || store_offline_is_half_reset(a->data_dir);
-    int code = allowed ? 0 : look_at_dir(a->data_dir, &out->look);
+    int code = allowed ? 0 : dir_summary_read(a->data_dir, &out->summary);
 
-    if (code == 0 && !allowed && !is_harmless(&out->look)) {
+    if (code == 0 && !allowed && !is_harmless(&out->summary)) {
         return -RD_EWOULD_LOSE_QUORUM;
     }
     return code ? code : store_offline_reset(a->data_dir, &out->id);
 }
 
-static int refuse_unforced(const struct asked *a, const struct look *l, struct ctl_error *e)
+static int refuse_unforced(const struct asked *a, const struct dir_summary *l, struct ctl_error *e)
 {
     const struct store_found *f = &l->found;
 
-    if (!look_member(l)) {
+    if (!dir_summary_member(l)) {
         return ctl_fail(e, -RD_EWOULD_LOSE_QUORUM,
                         "%s, the data of node %" PRIu32 ", has votes of term %" PRIu64
                         " and %" PRIu64
@@ -86,7 +86,7 @@ static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_err
     int code = child_run(asked.data_dir, job, &asked, out, sizeof *out, &reason);
 
     if (code == -RD_EWOULD_LOSE_QUORUM) {
-        code = refuse_unforced(&asked, &out->look, e);
+        code = refuse_unforced(&asked, &out->summary, e);
     } else if (code == -RD_ECORRUPT) {
         buf_put_str(&reason, asked.force
                                  ? "; repeat the command. If that does not help, delete log/, "
@@ -109,7 +109,7 @@ static int stop_node(const struct ctl *ctl, struct standstill *node, bool force,
                      struct ctl_error *e)
 {
     node->stops_idle = node->stops_removed = true;
-    return force && standstill_look(ctl, node->socket).kind == RAFTD_NONE
+    return force && standstill_query_raftd(ctl, node->socket).kind == RAFTD_NONE
                ? standstill_check(ctl, node, e)
                : standstill_begin(ctl, node, e);
 }

@@ -27,7 +27,7 @@ struct plan {
     struct backup backup;        /* its state becomes the new one */
     bool are_stopped;            /* --applications-stopped */
     struct numbers numbers;
-    struct look_founding new;
+    struct new_store new;
 };
 
 /* ---- The new node ---- */
@@ -105,7 +105,7 @@ static int check_applications(const struct plan *p, struct ctl_error *e)
 
 static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *e)
 {
-    const struct look_founding *f = &p->new;
+    const struct new_store *f = &p->new;
     const uint64_t revision = state_revision(f->state), keys = state_keys(f->state);
     const char *cluster = UUID_TEXT(&f->cluster);
     struct buf out = BUF_INIT;
@@ -165,7 +165,7 @@ static int make_for_raftd(const char *data_dir, const struct invocation *inv, st
 static int make_store(const struct plan *p, const struct invocation *inv, struct ctl_error *e)
 {
     struct buf reason = BUF_INIT;
-    int code = child_run(p->new.data_dir, look_found, &p->new, NULL, 0, &reason);
+    int code = child_run(p->new.data_dir, new_store_create, &p->new, NULL, 0, &reason);
 
     if (code == -RD_ENOT_EMPTY && !inv->set[OPT_DATA_DIR]) {
         buf_put_str(

@@ -37,7 +37,7 @@ static enum raftd_kind kind_of(const json_t *status)
     return answer_is(status, "state", "unconfigured") ? RAFTD_IDLE : RAFTD_EMPTY;
 }
 
-struct raftd_seen standstill_look(const struct ctl *ctl, const char *socket)
+struct raftd_seen standstill_query_raftd(const struct ctl *ctl, const char *socket)
 {
     struct ctl own = {.socket = socket,
                       .timeout_ms = ctl->timeout_ms,
@@ -64,9 +64,9 @@ struct raftd_seen standstill_look(const struct ctl *ctl, const char *socket)
 
 /* Returns the state of the node's own raftd. A raftd with another id counts as none, because a
  * configuration without a socket of its own shares the default socket with another node. */
-static struct raftd_seen look_at_own(const struct ctl *ctl, const struct standstill *s)
+static struct raftd_seen query_own_raftd(const struct ctl *ctl, const struct standstill *s)
 {
-    const struct raftd_seen seen = standstill_look(ctl, s->socket);
+    const struct raftd_seen seen = standstill_query_raftd(ctl, s->socket);
     const bool is_own = s->is_service || seen.kind == RAFTD_SILENT || seen.id == s->id;
 
     return is_own ? seen : (struct raftd_seen){RAFTD_NONE, 0, 0, 0};
@@ -98,7 +98,7 @@ static int check_service(const struct standstill *s, struct ctl_error *e)
 
 int standstill_check(const struct ctl *ctl, const struct standstill *s, struct ctl_error *e)
 {
-    if (look_at_own(ctl, s).kind != RAFTD_NONE) {
+    if (query_own_raftd(ctl, s).kind != RAFTD_NONE) {
         return refuse_running(s, e);
     }
     return s->is_service ? check_service(s, e) : 0;
@@ -127,7 +127,7 @@ static bool has_ended(const struct ctl *ctl, const struct standstill *s)
     enum store_holds holds = STORE_HOLDS_NOTHING;
 
     (void)store_offline_peek(s->data_dir, &holds);
-    return holds != STORE_HOLDS_USED_STORE && look_at_own(ctl, s).kind == RAFTD_NONE &&
+    return holds != STORE_HOLDS_USED_STORE && query_own_raftd(ctl, s).kind == RAFTD_NONE &&
            (!s->is_service || service_state() == RAFTD_UNIT_DOWN);
 }
 
@@ -148,7 +148,7 @@ static void stop_raftd(const struct ctl *ctl, const struct standstill *s, struct
 int standstill_begin(const struct ctl *ctl, struct standstill *s, struct ctl_error *e)
 {
     const mono_ms deadline = ctl_deadline(ctl->timeout_ms);
-    struct raftd_seen seen = look_at_own(ctl, s);
+    struct raftd_seen seen = query_own_raftd(ctl, s);
 
     /* systemd would not start the socket again beside a raftd that stays. */
     if (seen.kind != RAFTD_NONE && !may_stop(s, seen)) {
@@ -157,7 +157,7 @@ int standstill_begin(const struct ctl *ctl, struct standstill *s, struct ctl_err
     if (s->is_service && service_state() != RAFTD_UNIT_WAITING) {
         s->has_stopped_socket = service_has_socket() && service_set_socket(false);
         await_service(s, deadline);
-        seen = look_at_own(ctl, s);
+        seen = query_own_raftd(ctl, s);
     }
     if (may_stop(s, seen)) {
         stop_raftd(ctl, s, seen, deadline);

@@ -30,7 +30,7 @@ struct raftd_seen {
 
 /* Returns the state of the raftd that listens on this admin socket, or RAFTD_NONE if there is
  * none. */
-struct raftd_seen standstill_look(const struct ctl *ctl, const char *socket);
+struct raftd_seen standstill_query_raftd(const struct ctl *ctl, const char *socket);
 
 struct standstill {
     const char *data_dir, *socket; /* of the node; borrowed */

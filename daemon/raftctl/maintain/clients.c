@@ -246,7 +246,7 @@ void clients_decode(struct clients *c, json_t *groups)
     }
 }
 
-int clients_look(struct clients *c, struct drain *d, const struct cluster_view *v,
+int clients_check_return(struct clients *c, struct drain *d, const struct cluster_view *v,
                  struct ctl_error *e)
 {
     c->worst = NULL;

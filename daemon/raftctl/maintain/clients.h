@@ -44,7 +44,7 @@ void clients_decode(struct clients *c, json_t *groups);
 
 /* Counts the clients again after the maintenance work, and sets `worst` to the group that is
  * furthest from being back. */
-int clients_look(struct clients *c, struct drain *d, const struct cluster_view *v,
+int clients_check_return(struct clients *c, struct drain *d, const struct cluster_view *v,
                  struct ctl_error *e);
 void clients_put_worst(const struct clients *c, struct buf *out);
 

@@ -8,7 +8,7 @@
 #include "raftctl/maintain/rules/departure.h"
 #include "raftctl/maintain/rules/maintenance.h"
 
-enum { DRAIN_LOOK_MS = 100 };    /* between two polls */
+enum { DRAIN_POLL_MS = 100 };    /* between two polls */
 enum { DRAIN_NOTICE_MS = 3000 }; /* by then, a candidate has noticed a change of its member */
 enum { DRAIN_REMAINS = 1, DRAIN_UNDER_WAY = 5 }; /* exit statuses */
 
@@ -98,7 +98,7 @@ int drain_keep_lease(struct drain *d, struct ctl_error *e);
 int drain_list(struct drain *d, struct ctl_error *e);
 /* Reads all locks, and asks the member's holders to step down. It waits for no program, so all
  * programs stop in parallel. */
-int drain_look(struct drain *d, struct ctl_error *e);
+int drain_poll_locks(struct drain *d, struct ctl_error *e);
 
 /* Returns true if the service under this lock would have nowhere to run without the drained
  * member. */

@@ -20,7 +20,7 @@
 #include "raftctl/maintain/usage.h"
 #include "supervisor/rules/supervisor.h"
 
-enum { LOOK_MS = 250, SLOW_MS = 1000, BACK_OFF_MAX_MS = 60000, REMIND_MS = 600000 };
+enum { POLL_MS = 250, SLOW_MS = 1000, BACK_OFF_MAX_MS = 60000, REMIND_MS = 600000 };
 enum { CHECK_OLD_MS = 3000, TRANSFER_TRIES = 3 };
 enum { OVERTIME_MS = 3 * DEPARTURE_PROOF_MS }; /* for the proofs of locks and applications */
 
@@ -29,7 +29,7 @@ struct run {
     const struct invocation *inv;
     struct maintenance m;
     struct maintenance_facts facts;
-    struct look look;
+    struct observation observed;
     json_t *record;
     bool has_stored;
     bool has_drained; /* in this attempt */
@@ -82,7 +82,7 @@ static bool has_worked(struct run *r, int code, const struct ctl_error *e)
     if (is_for_good(code) && !r->e->code) {
         *r->e = *e;
     } else if (code && code != -RD_ECONFLICT) {
-        pause_for(r, LOOK_MS);
+        pause_for(r, POLL_MS);
     }
     return code == 0;
 }
@@ -126,18 +126,18 @@ static bool take(struct run *r)
     uint64_t index = 0;
 
     if (!r->m.is_resumed && !r->has_stored) {
-        (void)json_object_clear(r->look.lines);
+        (void)json_object_clear(r->observed.lines);
         (void)json_object_del(r->record, "clients");
     }
-    look_add_lines(&r->look);
+    observation_record_queues(&r->observed);
     if (!store(r, r->e)) {
         return false;
     }
     r->has_stored = true;
-    r->look.duties = (struct duties){0};
-    r->look.trial = 0;
-    r->look.drain.noticed_at = ctl_deadline(DRAIN_NOTICE_MS);
-    const int code = permit_write(r->ctl, &r->look.view, &index, &e);
+    r->observed.duties = (struct duties){0};
+    r->observed.trial = 0;
+    r->observed.drain.noticed_at = ctl_deadline(DRAIN_NOTICE_MS);
+    const int code = permit_write(r->ctl, &r->observed.view, &index, &e);
     if (code == -RD_ENO_SPACE) {
         (void)ctl_fail(&e, code, "cannot write the permit: %s", e.message);
     }
@@ -150,11 +150,11 @@ static int count_clients(struct run *r, struct ctl_error *e)
     if (!r->m.is_untouched && json_object_get(r->record, "clients")) {
         return 0;
     }
-    if (clients_count(&r->look.clients, &r->look.drain, &r->look.view.cluster, &r->look.duties,
+    if (clients_count(&r->observed.clients, &r->observed.drain, &r->observed.view.cluster, &r->observed.duties,
                       e)) {
         return e->code;
     }
-    (void)json_object_set_new(r->record, "clients", clients_encode(&r->look.clients));
+    (void)json_object_set_new(r->record, "clients", clients_encode(&r->observed.clients));
     return 0;
 }
 
@@ -162,17 +162,17 @@ static bool confirm(struct run *r)
 {
     struct ctl_error e;
 
-    r->look.confirm_deadline = 0;
-    return has_worked(r, look_await_leader(&r->look, &e), &e) &&
+    r->observed.confirm_deadline = 0;
+    return has_worked(r, observation_await_leader(&r->observed, &e), &e) &&
            has_worked(r, count_clients(r, &e), &e) &&
-           has_worked(r, permit_write(r->ctl, &r->look.view, &r->look.trial, &e), &e);
+           has_worked(r, permit_write(r->ctl, &r->observed.view, &r->observed.trial, &e), &e);
 }
 
 /* Sends `drain` or `undrain`. A full disk only warns, as the flag works without its file. */
 static bool set_flag(struct run *r, struct admin_request req)
 {
     struct ctl_error e;
-    const int code = drain_order(&r->look.drain, req, &e);
+    const int code = drain_order(&r->observed.drain, req, &e);
 
     if (code == -RD_ENO_SPACE) {
         ctl_warn("maintain", "%s: %s", req.command, e.message);
@@ -187,7 +187,7 @@ static bool drain(struct run *r)
         set_flag(r, (struct admin_request){.command = "drain", .force = r->m.force});
 
     r->has_drained = true;
-    r->look.drain.noticed_at = ctl_deadline(DRAIN_NOTICE_MS);
+    r->observed.drain.noticed_at = ctl_deadline(DRAIN_NOTICE_MS);
     return is_set;
 }
 
@@ -198,14 +198,14 @@ static bool undrain(struct run *r)
 
 static bool reclaim(struct run *r)
 {
-    drain_reclaim(&r->look.drain);
+    drain_reclaim(&r->observed.drain);
     return true;
 }
 
 /* Returns the time in ms that programs get to stop, which --wait-timeout must not shorten. */
 static uint32_t grace_of(const struct run *r)
 {
-    return command_grace(r->inv) + command_timeout(r->ctl, r->inv) - drain_timeout_ms(&r->look.drain);
+    return command_grace(r->inv) + command_timeout(r->ctl, r->inv) - drain_timeout_ms(&r->observed.drain);
 }
 
 /* Asks raftd to hand over the leadership. If that fails, raftd tries again when it stops. */
@@ -213,7 +213,7 @@ static bool hand_over(struct run *r)
 {
     const struct admin_request req = {.command = "step-down", .grace_ms = grace_of(r)};
     struct ctl_error e;
-    json_t *answer = drain_ask(&r->look.drain, req, &e);
+    json_t *answer = drain_ask(&r->observed.drain, req, &e);
     const bool is_done = answer != NULL;
 
     if (is_done) {
@@ -231,15 +231,15 @@ static bool hand_over(struct run *r)
 static bool take_lead(struct run *r)
 {
     const struct admin_request req = {
-        .command = "transfer", .member_id = r->look.drain.member, .grace_ms = grace_of(r)};
+        .command = "transfer", .member_id = r->observed.drain.member, .grace_ms = grace_of(r)};
     struct ctl_error e;
 
     record_note_rescue(true);
-    r->look.failed_leader = r->look.view.cluster.leader;
+    r->observed.failed_leader = r->observed.view.cluster.leader;
     ctl_note(r->ctl, "the application does not last on the leader, so this member "
                      "takes the leadership");
     for (int i = 0; i < TRANSFER_TRIES; i++) {
-        if (look_await_leader(&r->look, &e) == 0 && drain_order(&r->look.drain, req, &e) == 0) {
+        if (observation_await_leader(&r->observed, &e) == 0 && drain_order(&r->observed.drain, req, &e) == 0) {
             return true;
         }
     }
@@ -252,14 +252,14 @@ static bool give_back(struct run *r)
     struct ctl_error e;
 
     r->is_back = r->m.phase == MAINTENANCE_RETURNING;
-    return has_worked(r, permit_delete(r->ctl, &r->look.view, &e), &e);
+    return has_worked(r, permit_delete(r->ctl, &r->observed.view, &e), &e);
 }
 
 /* Deletes the record, and pauses after a drain, so that locks are not disturbed repeatedly. */
 static bool back_off(struct run *r)
 {
     forget(r);
-    r->look.trial = 0;
+    r->observed.trial = 0;
     if (r->has_drained) {
         r->back_off_ms = min_u32(max_u32(2 * r->back_off_ms, SLOW_MS), BACK_OFF_MAX_MS);
         ctl_note(r->ctl, "this member cannot go after all, so it has returned the permit%s%s",
@@ -277,7 +277,7 @@ static void begin_work(struct run *r)
     }
     r->began_at = mono_now_ms();
     r->late_at = UINT64_MAX;
-    DRAIN_FOREACH (row, &r->look.drain) {
+    DRAIN_FOREACH (row, &r->observed.drain) {
         if (row->departure.was_held && !drain_meanings[row->state].status) {
             ctl_note(r->ctl, "%s: %s", row->label, row->message);
         }
@@ -287,10 +287,10 @@ static void begin_work(struct run *r)
                  "the application has not lasted on this member either, so this command continues");
     }
     if (!r->m.has_check) {
-        look_warn_without_check(&r->look);
+        observation_warn_without_check(&r->observed);
     }
     record_note_rescue(false);
-    look_warn_of_pauses(&r->look);
+    observation_warn_of_pauses(&r->observed);
     store_or_warn(r);
     client_close(&r->ctl->client); /* the work may restart raftd */
 }
@@ -327,7 +327,7 @@ static bool reboot(struct run *r)
 
 static bool check(struct run *r)
 {
-    if (host_passes(&r->look.drain, answer_text(r->record, "check"), &r->reason)) {
+    if (host_passes(&r->observed.drain, answer_text(r->record, "check"), &r->reason)) {
         r->checked_at = mono_now_ms();
         return true;
     }
@@ -395,7 +395,7 @@ static int give_up(struct run *r)
 
 static int abandon(struct run *r)
 {
-    const struct ctl_error *cause = r->e->code ? r->e : &r->look.error;
+    const struct ctl_error *cause = r->e->code ? r->e : &r->observed.error;
 
     if (r->m.phase == MAINTENANCE_RETURNING && !r->e->code && r->facts.permit == MAINTENANCE_OWN) {
         (void)ctl_fail(r->e, -RD_ETIMEOUT, "interrupted before this member was back, so it %s. %s",
@@ -412,7 +412,7 @@ static int fail_lost(struct run *r)
     (r->m.stays ? store_or_warn : forget)(r);
     record_note_rescue(true);
     r->reason.size = 0;
-    (r->m.tries_exec ? look_put_lost_exec : look_put_lost)(&r->look, &r->reason);
+    (r->m.tries_exec ? observation_put_lost_exec : observation_put_lost)(&r->observed, &r->reason);
     (void)ctl_fail(
         r->e, -RD_ETRANSFER_FAILED, "%s. %s", buf_str(&r->reason),
         r->m.stays
@@ -425,7 +425,7 @@ static int fail_command(struct run *r)
 {
     store_or_warn(r);
     r->facts.is_down =
-        !r->facts.shuts_down && drain_status(&r->look.drain, &r->look.view.cluster, &r->look.error);
+        !r->facts.shuts_down && drain_status(&r->observed.drain, &r->observed.view.cluster, &r->observed.error);
     (void)ctl_fail(r->e, -RD_ECONFLICT,
                    "%s has failed with status %d, so this member stays drained. %s",
                    r->m.has_command && !r->m.has_run ? "the command" : "systemctl reboot",
@@ -482,22 +482,22 @@ static int finish(struct run *r)
 /* ---- The loop ---- */
 
 static const struct act {
-    look_reason_fn *reason; /* describes a wait without an obstacle */
+    observation_reason_fn *reason; /* describes a wait without an obstacle */
     uint32_t pause_ms;
     bool (*change)(struct run *r);
     int (*end)(struct run *r);
 } acts[MAINTENANCE_ACTS] = {
-    [MAINTENANCE_AWAIT_RAFTD] = {.reason = look_put_raftd, .pause_ms = LOOK_MS},
-    [MAINTENANCE_AWAIT_PERMIT] = {.pause_ms = LOOK_MS},
-    [MAINTENANCE_AWAIT_QUORUM] = {.reason = look_put_quorum, .pause_ms = LOOK_MS},
-    [MAINTENANCE_AWAIT_UNDRAIN] = {.pause_ms = LOOK_MS},
+    [MAINTENANCE_AWAIT_RAFTD] = {.reason = observation_put_raftd, .pause_ms = POLL_MS},
+    [MAINTENANCE_AWAIT_PERMIT] = {.pause_ms = POLL_MS},
+    [MAINTENANCE_AWAIT_QUORUM] = {.reason = observation_put_quorum, .pause_ms = POLL_MS},
+    [MAINTENANCE_AWAIT_UNDRAIN] = {.pause_ms = POLL_MS},
     [MAINTENANCE_AWAIT_STANDBY] = {.pause_ms = SLOW_MS},
     [MAINTENANCE_AWAIT_JOB] = {.pause_ms = SLOW_MS},
-    [MAINTENANCE_AWAIT_HOST] = {.reason = look_put_check, .pause_ms = SLOW_MS},
-    [MAINTENANCE_AWAIT_MOVES] = {.pause_ms = DRAIN_LOOK_MS},
-    [MAINTENANCE_AWAIT_EXEC] = {.reason = look_put_exec, .pause_ms = DRAIN_LOOK_MS},
-    [MAINTENANCE_AWAIT_LINES] = {.reason = look_put_lines, .pause_ms = LOOK_MS},
-    [MAINTENANCE_AWAIT_CLIENTS] = {.reason = look_put_clients, .pause_ms = SLOW_MS},
+    [MAINTENANCE_AWAIT_HOST] = {.reason = observation_put_check, .pause_ms = SLOW_MS},
+    [MAINTENANCE_AWAIT_MOVES] = {.pause_ms = DRAIN_POLL_MS},
+    [MAINTENANCE_AWAIT_EXEC] = {.reason = observation_put_exec, .pause_ms = DRAIN_POLL_MS},
+    [MAINTENANCE_AWAIT_LINES] = {.reason = observation_put_queues, .pause_ms = POLL_MS},
+    [MAINTENANCE_AWAIT_CLIENTS] = {.reason = observation_put_clients, .pause_ms = SLOW_MS},
     [MAINTENANCE_TAKE] = {.change = take},
     [MAINTENANCE_DRAIN] = {.change = drain},
     [MAINTENANCE_HAND_OVER] = {.change = hand_over},
@@ -507,7 +507,7 @@ static const struct act {
     [MAINTENANCE_REBOOT] = {.change = reboot},
     [MAINTENANCE_CHECK] = {.change = check},
     [MAINTENANCE_UNDRAIN] = {.change = undrain},
-    [MAINTENANCE_RECLAIM] = {.change = reclaim, .pause_ms = DRAIN_LOOK_MS},
+    [MAINTENANCE_RECLAIM] = {.change = reclaim, .pause_ms = DRAIN_POLL_MS},
     [MAINTENANCE_RETURN] = {.change = give_back},
     [MAINTENANCE_BACK_OFF] = {.change = back_off},
     [MAINTENANCE_REFUSE] = {.end = refuse},
@@ -521,16 +521,16 @@ static const struct act {
 };
 
 /* Checks whether the clients are back after the work. Returns false if the wait has to continue. */
-static bool look_for_clients(struct run *r)
+static bool check_clients(struct run *r)
 {
-    struct clients *clients = &r->look.clients;
+    struct clients *clients = &r->observed.clients;
     struct buf text = BUF_INIT;
 
     if (!clients->began) {
         clients_decode(clients, json_object_get(r->record, "clients"));
     }
     r->facts.is_current =
-        clients_look(clients, &r->look.drain, &r->look.view.cluster, &r->look.error) == 0;
+        clients_check_return(clients, &r->observed.drain, &r->observed.view.cluster, &r->observed.error) == 0;
     r->facts.lacks_clients = clients->worst && clients->worst->verdict > ABSENCE_OVERDUE;
     const bool has_clients = r->facts.is_current && !r->facts.lacks_clients;
     if (has_clients && clients->worst && !r->has_warned) {
@@ -549,28 +549,28 @@ static bool is_check_old(const struct run *r)
 }
 
 /* Runs the slow checks before the permit is returned, and then refreshes the other facts. */
-static void look_before_return(struct run *r)
+static void check_before_return(struct run *r)
 {
-    if (!look_for_clients(r)) {
+    if (!check_clients(r)) {
         return;
     }
-    look_at_host(&r->look, &r->m, &r->facts);
+    observe_host(&r->observed, &r->m, &r->facts);
     if (r->facts.obstacles) {
         return;
     }
-    look_at_cluster(&r->look, r->m.phase, &r->facts);
+    observe_cluster(&r->observed, r->m.phase, &r->facts);
     if (r->facts.is_current) {
-        (void)look_for_clients(r);
+        (void)check_clients(r);
     }
     r->facts.is_check_old = is_check_old(r);
 }
 
-static void look_before_work(struct run *r)
+static void check_before_work(struct run *r)
 {
-    look_at_host(&r->look, &r->m, &r->facts);
+    observe_host(&r->observed, &r->m, &r->facts);
     r->checked_at = mono_now_ms();
     if (!obstacle_is_in(r->facts.obstacles, OBSTACLE_REFUSED_START)) {
-        look_warn_of_passed(&r->look, maintenance_obstacles(&r->m, &r->facts));
+        observation_warn_of_overridden(&r->observed, maintenance_obstacles(&r->m, &r->facts));
     }
 }
 
@@ -584,17 +584,17 @@ static mono_ms end_of_phase(const struct run *r)
         !options_number(r->inv, OPT_WAIT_TIMEOUT, 0)) {
         return 0;
     }
-    DRAIN_FOREACH (row, &r->look.drain) {
+    DRAIN_FOREACH (row, &r->observed.drain) {
         waits |=
             row->is_shown && (row->state == DEPARTURE_STOPPING || row->state == DEPARTURE_STARTING);
     }
     return r->late_at + (waits ? 0 : OVERTIME_MS);
 }
 
-static void look_at_command(struct run *r)
+static void update_limits(struct run *r)
 {
-    if (is_for_good(r->look.error.code) && !r->e->code) {
-        *r->e = r->look.error;
+    if (is_for_good(r->observed.error.code) && !r->e->code) {
+        *r->e = r->observed.error;
     }
     r->facts.is_overdue = end_of_phase(r) && mono_now_ms() >= end_of_phase(r);
     r->facts.is_late = mono_now_ms() >= r->late_at;
@@ -609,14 +609,14 @@ static void collect_facts(struct run *r)
         r->ctl->ends_at && acts[r->m.last].pause_ms && mono_now_ms() >= r->ctl->ends_at;
 
     if (r->m.phase != MAINTENANCE_WORKING && !is_over) {
-        look_at_cluster(&r->look, r->m.phase, &r->facts);
-        look_at_applications(&r->look, &r->m, &r->facts);
+        observe_cluster(&r->observed, r->m.phase, &r->facts);
+        observe_applications(&r->observed, &r->m, &r->facts);
     }
-    look_at_command(r);
+    update_limits(r);
     r->facts.is_check_old = is_check_old(r);
-    if (maintenance_needs_close_look(r->m, &r->facts)) {
-        (r->m.phase == MAINTENANCE_RETURNING ? look_before_return : look_before_work)(r);
-        look_at_command(r);
+    if (maintenance_needs_slow_checks(r->m, &r->facts)) {
+        (r->m.phase == MAINTENANCE_RETURNING ? check_before_return : check_before_work)(r);
+        update_limits(r);
     }
 }
 
@@ -631,9 +631,9 @@ static void note_obstacle(struct run *r)
     }
     const enum obstacle first =
         obstacle_first(maintenance_obstacles(&r->m, &r->facts), PLANNED_MAINTAIN, r->m.force);
-    look_put_obstacle(&r->look, first, &r->reason);
+    observation_put_obstacle(&r->observed, first, &r->reason);
     if (!first && r->facts.is_overdue && acts[r->m.last].reason) {
-        acts[r->m.last].reason(&r->look, &r->reason);
+        acts[r->m.last].reason(&r->observed, &r->reason);
     }
     if (first == OBSTACLE_OUT_OF_TOUCH && r->m.phase == MAINTENANCE_WAITING && !r->facts.is_down) {
         buf_put_str(&r->reason, ". If that lasts, it can get no permit: use raftctl drain --force");
@@ -660,7 +660,7 @@ static int carry_out(struct run *r)
         }
         if (act->reason && (!r->reason.size || r->m.phase == MAINTENANCE_RETREATING)) {
             r->reason.size = 0;
-            act->reason(&r->look, &r->reason);
+            act->reason(&r->observed, &r->reason);
         }
         if (act->pause_ms && r->reason.size && r->m.last == before.last) {
             report_reason(r);
@@ -699,9 +699,9 @@ static int begin(struct run *r)
     if (!json_is_object(json_object_get(r->record, "lines"))) {
         (void)json_object_set_new(r->record, "lines", json_object());
     }
-    r->look.lines = json_object_get(r->record, "lines");
+    r->observed.lines = json_object_get(r->record, "lines");
     r->m.has_check = answer_text(r->record, "check") != NULL;
-    look_begin_waiting(&r->look, record_has_rescue());
+    observation_begin_waiting(&r->observed, record_has_rescue());
     return carry_out(r);
 }
 
@@ -720,7 +720,7 @@ static bool is_due_at_boot(struct run *r)
 
 static bool has_ended(struct run *r)
 {
-    look_at_cluster(&r->look, r->m.phase, &r->facts);
+    observe_cluster(&r->observed, r->m.phase, &r->facts);
     return maintenance_has_ended(&r->facts);
 }
 
@@ -728,7 +728,7 @@ static bool has_ended(struct run *r)
  * permit, so only a check under the file lock is sure. The first avoids it while raftd starts. */
 static void drop_ended_record(struct run *r)
 {
-    const int lock = r->record && has_ended(r) ? record_lock(&r->look.error) : -1;
+    const int lock = r->record && has_ended(r) ? record_lock(&r->observed.error) : -1;
 
     if (lock >= 0 && has_ended(r)) {
         ctl_note(r->ctl, "deleting the record of an earlier maintenance: this member has no "
@@ -767,7 +767,7 @@ int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
                     .m = {.force = inv->set[OPT_FORCE],
                           .has_command = inv->rest[0] != NULL,
                           .reboots = inv->set[OPT_REBOOT]},
-                    .look.drain = {.ctl = ctl, .inv = inv, .step = PLANNED_MAINTAIN},
+                    .observed.drain = {.ctl = ctl, .inv = inv, .step = PLANNED_MAINTAIN},
                     .late_at = inv->set[OPT_WAIT_TIMEOUT]
                                    ? ctl_deadline(inv->number[OPT_WAIT_TIMEOUT])
                                    : UINT64_MAX,
@@ -782,7 +782,7 @@ int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
     if (code < 0 && !e->status) {
         e->status = SUPERVISOR_FAILED;
     }
-    look_done(&r.look);
+    observation_done(&r.observed);
     json_decref(r.record);
     buf_done(&r.reason);
     buf_done(&r.last_gist);

@@ -9,7 +9,7 @@
 
 #define OUT_OF_TOUCH "this member is not in touch with the cluster: %s"
 
-struct look {
+struct observation {
     struct drain drain;
     struct permit_view view;
     struct clients clients;
@@ -30,43 +30,43 @@ struct look {
     struct buf busy, no_return, refused_start, check; /* why the host is an obstacle */
 };
 
-void look_done(struct look *l);
+void observation_done(struct observation *l);
 /* Returns the longest time to wait for an unsteady voter, in ms. */
-uint64_t look_unsteady_wait_ms(void);
+uint64_t observation_unsteady_wait_ms(void);
 
 /* Sets the facts about the cluster. While the member is drained, this also moves its locks. */
-void look_at_cluster(struct look *l, enum maintenance_phase phase, struct maintenance_facts *f);
+void observe_cluster(struct observation *l, enum maintenance_phase phase, struct maintenance_facts *f);
 /* Returns the obstacle that the member's applications pose to its departure, if any. */
-enum obstacle observe_successors(struct look *l, uint32_t member);
-/* Adds the facts about the applications that follow the leader. Call look_at_cluster() first. */
-void look_at_applications(struct look *l, const struct maintenance *m, struct maintenance_facts *f);
-void look_begin_waiting(struct look *l, bool has_rescued);
+enum obstacle observe_successors(struct observation *l, uint32_t member);
+/* Adds the facts about the applications that follow the leader. Call observe_cluster() first. */
+void observe_applications(struct observation *l, const struct maintenance *m, struct maintenance_facts *f);
+void observation_begin_waiting(struct observation *l, bool has_rescued);
 /* Runs the host's standing checks and restart checks, and adds their obstacles to the facts. */
-void look_at_host(struct look *l, const struct maintenance *m, struct maintenance_facts *f);
+void observe_host(struct observation *l, const struct maintenance *m, struct maintenance_facts *f);
 /* Waits until the leader has no handover under way. Returns 0, or the code of a temporary error. */
-int look_await_leader(struct look *l, struct ctl_error *e);
+int observation_await_leader(struct observation *l, struct ctl_error *e);
 /* Returns the id of another member that has a drained lock candidate but not the permit, or 0 if
  * there is none. */
-uint32_t look_finds_drained(const struct look *l);
+uint32_t observation_find_drained_member(const struct observation *l);
 
 /* Records the queues of service locks in which this member is now, so that it can be expected
  * back. */
-void look_add_lines(struct look *l);
-bool look_is_in_lines(const struct look *l);
+void observation_record_queues(struct observation *l);
+bool observation_is_in_queues(const struct observation *l);
 /* Warns about each lock that a pause binds to this member. */
-void look_warn_of_pauses(const struct look *l);
+void observation_warn_of_pauses(const struct observation *l);
 /* Warns once about each of these obstacles that the step continues past. */
-void look_warn_of_passed(struct look *l, uint32_t obstacles);
-void look_warn_without_check(const struct look *l);
+void observation_warn_of_overridden(struct observation *l, uint32_t obstacles);
+void observation_warn_without_check(const struct observation *l);
 
-/* Appends the description of an obstacle, as of the last poll. Each look_reason_fn likewise appends
+/* Appends the description of an obstacle, as of the last poll. Each observation_reason_fn likewise appends
  * the reason for a wait. */
-void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf *out);
-typedef void look_reason_fn(const struct look *l, struct buf *out);
-look_reason_fn look_put_raftd, look_put_quorum, look_put_lines, look_put_clients, look_put_check;
-look_reason_fn look_put_exec;
-look_reason_fn look_put_missing_line; /* look_put_lines() without its advice */
-look_reason_fn look_put_lost,
-    look_put_lost_exec; /* why lost services are being taken back, and with what result */
+void observation_put_obstacle(const struct observation *l, enum obstacle obstacle, struct buf *out);
+typedef void observation_reason_fn(const struct observation *l, struct buf *out);
+observation_reason_fn observation_put_raftd, observation_put_quorum, observation_put_queues, observation_put_clients, observation_put_check;
+observation_reason_fn observation_put_exec;
+observation_reason_fn observation_put_missing_queue; /* observation_put_queues() without its advice */
+observation_reason_fn observation_put_lost,
+    observation_put_lost_exec; /* why lost services are being taken back, and with what result */
 
 #endif

@@ -9,21 +9,21 @@
 #include "raftctl/maintain/host.h"
 #include "raftctl/maintain/outage.h"
 
-static void put_few_voters(const struct look *l, struct buf *out)
+static void put_few_voters(const struct observation *l, struct buf *out)
 {
     (void)l;
     buf_put_str(out, "with fewer than three voters, the cluster has no quorum while this one is "
                      "down, and the services under locks stop");
 }
 
-static void put_files(const struct look *l, struct buf *out)
+static void put_files(const struct observation *l, struct buf *out)
 {
     (void)l;
     buf_put_str(out, "the files of this member are lost or damaged, so raftd might not start "
                      "again. First rebuild it: raftctl status has the steps");
 }
 
-static void put_still_unsteady(const struct look *l, struct buf *out)
+static void put_still_unsteady(const struct observation *l, struct buf *out)
 {
     const struct cluster_view *v = &l->view.cluster;
     uint32_t count = 0;
@@ -38,23 +38,23 @@ static void put_still_unsteady(const struct look *l, struct buf *out)
                count > 1 ? "are" : "is", count > 1 ? "one of them" : "it");
 }
 
-static void put_unsteady(const struct look *l, struct buf *out)
+static void put_unsteady(const struct observation *l, struct buf *out)
 {
     put_still_unsteady(l, out);
     if (l->drain.step == PLANNED_MAINTAIN && !l->drain.inv->set[OPT_FORCE]) {
         buf_printf(out, ". This wait ends after %s",
-                   human_duration_text(look_unsteady_wait_ms()).text);
+                   human_duration_text(observation_unsteady_wait_ms()).text);
     }
 }
 
-static void put_self_unsteady(const struct look *l, struct buf *out)
+static void put_self_unsteady(const struct observation *l, struct buf *out)
 {
     (void)l;
     buf_put_str(out, "this member is unsteady. If its network is the cause, it may be slow to "
                      "return, and no other member can go until then");
 }
 
-void look_put_raftd(const struct look *l, struct buf *out)
+void observation_put_raftd(const struct observation *l, struct buf *out)
 {
     if (l->error.code) {
         buf_printf(out, OUT_OF_TOUCH, l->error.message);
@@ -63,19 +63,19 @@ void look_put_raftd(const struct look *l, struct buf *out)
     }
 }
 
-static void put_permit(const struct look *l, struct buf *out)
+static void put_permit(const struct observation *l, struct buf *out)
 {
     permit_put_holder(&l->view, out);
 }
 
-static void put_absent(const struct look *l, struct buf *out)
+static void put_absent(const struct observation *l, struct buf *out)
 {
     cluster_view_put_member(&l->view.cluster, l->view.cluster.in_maintenance, out);
     buf_put_str(out,
                 " is in maintenance, and the remaining voters would have no quorum without it");
 }
 
-void look_put_quorum(const struct look *l, struct buf *out)
+void observation_put_quorum(const struct observation *l, struct buf *out)
 {
     if (l->confirm_deadline) {
         buf_put_str(out, "it is not known yet whether the other voters can write without this one");
@@ -87,9 +87,9 @@ void look_put_quorum(const struct look *l, struct buf *out)
     }
 }
 
-static void put_drained(const struct look *l, struct buf *out)
+static void put_drained(const struct observation *l, struct buf *out)
 {
-    const uint32_t member = look_finds_drained(l);
+    const uint32_t member = observation_find_drained_member(l);
 
     cluster_view_put_member(&l->view.cluster, member, out);
     buf_put_str(out, member == l->last_holder ? " was in maintenance, and is still drained"
@@ -101,7 +101,7 @@ static void put_application(const struct application_name *name, struct buf *out
     terminal_safe(out, name->is_given ? name->label : "the application");
 }
 
-static void put_outage(const struct look *l, struct buf *out)
+static void put_outage(const struct observation *l, struct buf *out)
 {
     const struct applications_view view = applications_view_of(&l->view.cluster);
     const size_t begin = out->size;
@@ -117,7 +117,7 @@ static void put_outage(const struct look *l, struct buf *out)
     cluster_view_put_member(&l->view.cluster, l->outlook.member, out);
 }
 
-static void put_failed(const struct look *l, struct buf *out)
+static void put_failed(const struct observation *l, struct buf *out)
 {
     put_outage(l, out);
     buf_put_str(
@@ -125,7 +125,7 @@ static void put_failed(const struct look *l, struct buf *out)
              "raftctl maintain. If the cause is gone, start or restart the instance on that voter");
 }
 
-static void put_no_successor(const struct look *l, struct buf *out)
+static void put_no_successor(const struct observation *l, struct buf *out)
 {
     put_outage(l, out);
     buf_put_str(
@@ -134,7 +134,7 @@ static void put_no_successor(const struct look *l, struct buf *out)
                  : ". Start an instance on another voter that is not drained");
 }
 
-static void put_no_rights(const struct look *l, struct buf *out)
+static void put_no_rights(const struct observation *l, struct buf *out)
 {
     put_outage(l, out);
     buf_put_str(
@@ -142,51 +142,51 @@ static void put_no_rights(const struct look *l, struct buf *out)
              "not, start a privileged instance on another voter");
 }
 
-static void put_stranded(const struct look *l, struct buf *out)
+static void put_stranded(const struct observation *l, struct buf *out)
 {
     outage_put(l, out);
     buf_put_str(
         out, ". First start all services of the leader on one other voter, or use --stop-services");
 }
 
-static void put_turn(const struct look *l, struct buf *out)
+static void put_turn(const struct observation *l, struct buf *out)
 {
     buf_printf(out, "a service has failed on other members, so they may go first for %s",
                human_duration_text(mono_left(mono_now_ms(), l->turn_at)).text);
 }
 
-static void put_busy(const struct look *l, struct buf *out)
+static void put_busy(const struct observation *l, struct buf *out)
 {
     buf_put(out, l->busy.data, l->busy.size);
 }
 
-static void put_no_return(const struct look *l, struct buf *out)
+static void put_no_return(const struct observation *l, struct buf *out)
 {
     buf_put(out, l->no_return.data, l->no_return.size);
 }
 
-static void put_refused_start(const struct look *l, struct buf *out)
+static void put_refused_start(const struct observation *l, struct buf *out)
 {
     buf_put(out, l->refused_start.data, l->refused_start.size);
 }
 
-void look_put_check(const struct look *l, struct buf *out)
+void observation_put_check(const struct observation *l, struct buf *out)
 {
     buf_put(out, l->check.data, l->check.size);
 }
 
-void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf *out)
+void observation_put_obstacle(const struct observation *l, enum obstacle obstacle, struct buf *out)
 {
-    static look_reason_fn *const reasons[OBSTACLES] = {[OBSTACLE_FEW_VOTERS] = put_few_voters,
+    static observation_reason_fn *const reasons[OBSTACLES] = {[OBSTACLE_FEW_VOTERS] = put_few_voters,
                                                        [OBSTACLE_FILES] = put_files,
-                                                       [OBSTACLE_OUT_OF_TOUCH] = look_put_raftd,
+                                                       [OBSTACLE_OUT_OF_TOUCH] = observation_put_raftd,
                                                        [OBSTACLE_PERMIT] = put_permit,
                                                        [OBSTACLE_NEEDS_ABSENT] = put_absent,
                                                        [OBSTACLE_UNSTEADY] = put_unsteady,
                                                        [OBSTACLE_STILL_UNSTEADY] =
                                                            put_still_unsteady,
                                                        [OBSTACLE_SELF_UNSTEADY] = put_self_unsteady,
-                                                       [OBSTACLE_QUORUM] = look_put_quorum,
+                                                       [OBSTACLE_QUORUM] = observation_put_quorum,
                                                        [OBSTACLE_DRAINED] = put_drained,
                                                        [OBSTACLE_OUTAGE] = put_stranded,
                                                        [OBSTACLE_BROKEN] = put_failed,
@@ -199,7 +199,7 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
                                                        [OBSTACLE_REFUSED_START] = put_refused_start,
                                                        [OBSTACLE_BUSY] = put_busy,
                                                        [OBSTACLE_NO_RETURN] = put_no_return,
-                                                       [OBSTACLE_CHECK] = look_put_check};
+                                                       [OBSTACLE_CHECK] = observation_put_check};
     const char *separator = "";
 
     if (reasons[obstacle]) {
@@ -213,7 +213,7 @@ void look_put_obstacle(const struct look *l, enum obstacle obstacle, struct buf 
     }
 }
 
-void look_warn_of_passed(struct look *l, uint32_t obstacles)
+void observation_warn_of_overridden(struct observation *l, uint32_t obstacles)
 {
     const struct drain *d = &l->drain;
     struct buf text = BUF_INIT;
@@ -223,7 +223,7 @@ void look_warn_of_passed(struct look *l, uint32_t obstacles)
 
         if (obstacle_is_in(obstacles & ~l->passed, o) && (!is_forced || d->inv->set[OPT_FORCE])) {
             text.size = 0;
-            look_put_obstacle(l, o, &text);
+            observation_put_obstacle(l, o, &text);
             ctl_warn(d->inv->command->name, "%s%s",
                      is_forced ? "continuing because of --force: " : "", buf_str(&text));
             l->passed |= obstacle_if(true, o);
@@ -232,7 +232,7 @@ void look_warn_of_passed(struct look *l, uint32_t obstacles)
     buf_done(&text);
 }
 
-void look_warn_without_check(const struct look *l)
+void observation_warn_without_check(const struct observation *l)
 {
     const char *directory = clients_of_application(&l->clients);
 
@@ -244,7 +244,7 @@ void look_warn_without_check(const struct look *l)
     }
 }
 
-void look_put_lost(const struct look *l, struct buf *out)
+void observation_put_lost(const struct observation *l, struct buf *out)
 {
     struct buf missed = BUF_INIT;
     const char *separator = "no standby has kept ";
@@ -267,7 +267,7 @@ void look_put_lost(const struct look *l, struct buf *out)
     buf_done(&missed);
 }
 
-static void put_start_limit(const struct look *l, struct buf *out)
+static void put_start_limit(const struct observation *l, struct buf *out)
 {
     const struct applications_view view = applications_view_of(&l->view.cluster);
     const uint64_t limit_ms =
@@ -283,7 +283,7 @@ static void put_start_limit(const struct look *l, struct buf *out)
 
 /* Returns the service record of the application that the command waits for, or NULL if raftd
  * reports none. */
-static const json_t *awaited_record(const struct look *l)
+static const json_t *awaited_record(const struct observation *l)
 {
     ANSWER_FOREACH (row, json_object_get(l->view.cluster.status, "applications")) {
         if (answer_is(row, "label", l->duties.all[l->duties.worst].name.label)) {
@@ -293,7 +293,7 @@ static const json_t *awaited_record(const struct look *l)
     return nullptr;
 }
 
-void look_put_exec(const struct look *l, struct buf *out)
+void observation_put_exec(const struct observation *l, struct buf *out)
 {
     put_application(&l->duties.all[l->duties.worst].name, out);
     buf_put_str(out, " has to last for ");
@@ -307,7 +307,7 @@ void look_put_exec(const struct look *l, struct buf *out)
     service_put_if_down(awaited_record(l), out);
 }
 
-void look_put_lost_exec(const struct look *l, struct buf *out)
+void observation_put_lost_exec(const struct observation *l, struct buf *out)
 {
     const struct cluster_view *v = &l->view.cluster;
     const json_t *cause = json_object_get(awaited_record(l), "cause");
@@ -326,7 +326,7 @@ void look_put_lost_exec(const struct look *l, struct buf *out)
     }
 }
 
-void look_put_clients(const struct look *l, struct buf *out)
+void observation_put_clients(const struct observation *l, struct buf *out)
 {
     clients_put_worst(&l->clients, out);
     if (l->clients.worst->verdict == ABSENCE_AWAY) {

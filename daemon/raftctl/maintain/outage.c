@@ -47,14 +47,14 @@ bool outage_is_unknown(const struct cluster_view *v)
 
 /* ---- Removals and demotions ---- */
 
-bool outage_of_applications(const struct look *l)
+bool outage_of_applications(const struct observation *l)
 {
     const struct duty_facts f = facts_of(&l->view.cluster, l->drain.member);
 
     return duties_stranded(&f, 0) != 0;
 }
 
-bool outage_of_locks(const struct look *l)
+bool outage_of_locks(const struct observation *l)
 {
     for (uint32_t i = 0; i < l->drain.list.count; i++) {
         if (drain_strands(&l->drain, &l->drain.list.locks[i])) {
@@ -64,7 +64,7 @@ bool outage_of_locks(const struct look *l)
     return false;
 }
 
-void outage_put(const struct look *l, struct buf *out)
+void outage_put(const struct observation *l, struct buf *out)
 {
     const struct duty_facts f = facts_of(&l->view.cluster, l->drain.member);
     struct buf names = BUF_INIT;
@@ -121,7 +121,7 @@ static int check_target(struct ctl *ctl, const struct invocation *inv, uint32_t 
 
     do {
         code = find_stranded(&d, target, &v, &names, e);
-    } while ((names.size || outage_is_unknown(&v)) && wait_again(deadline, DRAIN_LOOK_MS));
+    } while ((names.size || outage_is_unknown(&v)) && wait_again(deadline, DRAIN_POLL_MS));
     if (names.size) {
         const struct member_view *member = cluster_view_find(&v, target);
 

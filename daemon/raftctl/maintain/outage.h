@@ -9,9 +9,9 @@
 bool outage_is_unknown(const struct cluster_view *v);
 /* These two return true if an application, or the service of a lock, would have nowhere to run
  * without the member of `l->drain`. They use the last poll. */
-bool outage_of_applications(const struct look *l);
-bool outage_of_locks(const struct look *l);
+bool outage_of_applications(const struct observation *l);
+bool outage_of_locks(const struct observation *l);
 /* Appends a message that names the services which would have nowhere to run without the member. */
-void outage_put(const struct look *l, struct buf *out);
+void outage_put(const struct observation *l, struct buf *out);
 
 #endif

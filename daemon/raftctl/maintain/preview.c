@@ -36,7 +36,7 @@ static void add_ended_holders(const struct drain *d, json_t *warnings)
     }
 }
 
-static json_t *obstacles_of(const struct look *l, uint32_t set)
+static json_t *obstacles_of(const struct observation *l, uint32_t set)
 {
     json_t *rows = json_array();
     struct buf text = BUF_INIT;
@@ -47,7 +47,7 @@ static json_t *obstacles_of(const struct look *l, uint32_t set)
 
         if (obstacle_is_in(set, o) && reaction) {
             text.size = 0;
-            look_put_obstacle(l, o, &text);
+            observation_put_obstacle(l, o, &text);
             (void)json_array_append_new(rows, json_pack("{s:s,s:s,s:o?}", "name", obstacle_name(o),
                                                         "reaction", reactions[reaction], "message",
                                                         json_string(buf_str(&text))));
@@ -78,7 +78,7 @@ static void render(const json_t *answer, enum planned_step step, struct buf *out
                answer_says(answer, "goes") ? "can" : "cannot", deeds[step]);
 }
 
-static int print(const struct look *l, uint32_t set, json_t *warnings, struct ctl_error *e)
+static int print(const struct observation *l, uint32_t set, json_t *warnings, struct ctl_error *e)
 {
     const bool goes = !obstacle_first(set, l->drain.step, l->drain.inv->set[OPT_FORCE]);
     json_t *answer = json_pack("{s:b,s:o,s:O,s:o}", "goes", goes, "obstacles", obstacles_of(l, set),
@@ -107,7 +107,7 @@ static int check_record(struct ctl_error *e)
 
 /* Collects the obstacles for a dry run of `maintain` or `drain`. If the member is already drained,
  * it does not ask whether the holders could move, because raftd would then really move them. */
-static int look_here(struct look *l, uint32_t *set, struct ctl_error *e)
+static int find_local_obstacles(struct observation *l, uint32_t *set, struct ctl_error *e)
 {
     const struct maintenance m = {.has_command = l->drain.inv->rest[0] != NULL,
                                   .reboots = l->drain.inv->set[OPT_REBOOT]};
@@ -116,7 +116,7 @@ static int look_here(struct look *l, uint32_t *set, struct ctl_error *e)
     if (l->drain.step == PLANNED_MAINTAIN && check_record(e)) {
         return e->code;
     }
-    look_at_cluster(l, MAINTENANCE_RETREATING, &f);
+    observe_cluster(l, MAINTENANCE_RETREATING, &f);
     if (f.is_down || (l->error.code && !ctl_may_pass(l->error.code))) {
         *e = l->error;
         return e->code;
@@ -124,14 +124,14 @@ static int look_here(struct look *l, uint32_t *set, struct ctl_error *e)
     l->drain.why_unasked =
         f.is_drained ? "this member is drained, and its holder has not left" : NULL;
     l->drain.is_set = false;
-    if (f.is_current && drain_look(&l->drain, e)) {
+    if (f.is_current && drain_poll_locks(&l->drain, e)) {
         return e->code;
     }
     f.obstacles = l->drain.obstacles;
-    f.other_is_drained = look_finds_drained(l) != 0;
+    f.other_is_drained = observation_find_drained_member(l) != 0;
     f.lacks_peers &= l->drain.step == PLANNED_MAINTAIN;
     if (l->drain.step == PLANNED_MAINTAIN) {
-        look_at_host(l, &m, &f);
+        observe_host(l, &m, &f);
     }
     *set = maintenance_obstacles(&m, &f);
     return 0;
@@ -147,16 +147,16 @@ static enum planned_step step_of(const struct command *command)
 
 int preview_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct look l = {.drain = {.ctl = ctl, .inv = inv, .step = step_of(inv->command)}};
+    struct observation l = {.drain = {.ctl = ctl, .inv = inv, .step = step_of(inv->command)}};
     json_t *warnings = json_array();
     uint32_t set = 0;
-    int code = l.drain.step < PLANNED_REMOVE ? look_here(&l, &set, e)
+    int code = l.drain.step < PLANNED_REMOVE ? find_local_obstacles(&l, &set, e)
                                              : take_out_preview(&l, &set, warnings, e);
 
     set |= obstacle_if(!obstacle_is_in(set, OBSTACLE_OUTAGE), observe_successors(&l, l.drain.member));
     add_ended_holders(&l.drain, warnings);
     code = code ? code : print(&l, set, warnings, e);
     json_decref(warnings);
-    look_done(&l);
+    observation_done(&l);
     return code;
 }

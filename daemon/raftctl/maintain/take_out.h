@@ -7,9 +7,9 @@
 #include "raftctl/maintain/maintain_look.h"
 #include "raftctl/maintain/rules/removal.h"
 
-struct take_out { /* set `look`, and zero the others */
-    struct look *look;
-    struct drain *drain; /* these two point into `look` */
+struct take_out { /* set `read_status`, and zero the others */
+    struct observation *read_status;
+    struct drain *drain; /* these two point into `read_status` */
     struct cluster_view *cluster;
     struct admin_request req;
     struct removal machine;
@@ -58,6 +58,6 @@ int take_out_explain(struct take_out *t, enum removal_act end);
 
 /* Makes a dry run of a removal: finds its set of obstacles, appends its other warnings to the
  * array, and changes nothing. Returns 0, or a negative code and the error. */
-int take_out_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e);
+int take_out_preview(struct observation *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e);
 
 #endif

@@ -115,7 +115,7 @@ static uint32_t obstacle_of_outage(struct take_out *t)
     if (!t->req.replaces || newcomer) {
         return obstacle_if(true, OBSTACLE_OUTAGE);
     }
-    outage_put(t->look, &text);
+    outage_put(t->read_status, &text);
     buf_put_str(&text, ", unless the new node has a standby. Without one, the command adds that "
                        "node and then refuses the removal");
     (void)json_array_append_new(t->warnings, json_string(buf_str(&text)));
@@ -144,9 +144,9 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
 
 /* Makes a dry run of a removal. The command line is checked first, so that a mistake in it is
  * reported even if the cluster cannot serve reads. */
-int take_out_preview(struct look *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e)
+int take_out_preview(struct observation *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e)
 {
-    struct take_out t = {.look = l};
+    struct take_out t = {.read_status = l};
     int code = take_out_open(&t, e);
 
     code = code ? code : drain_catch_up(t.drain, e);

@@ -139,8 +139,8 @@ void take_out_warn_of_applications(struct take_out *t)
     struct buf text = BUF_INIT;
 
     /* otherwise the removal is refused */
-    if (t->machine.stops_services || !outage_of_applications(t->look)) {
-        look_put_obstacle(t->look, observe_successors(t->look, t->machine.member), &text);
+    if (t->machine.stops_services || !outage_of_applications(t->read_status)) {
+        observation_put_obstacle(t->read_status, observe_successors(t->read_status, t->machine.member), &text);
     }
     warn_if_any(t, &text);
 }
@@ -152,7 +152,7 @@ void take_out_warn_of_unsteady(struct take_out *t)
     struct buf text = BUF_INIT;
 
     if (obstacle_is_in(quorum_obstacles(t->cluster, t->machine.member), OBSTACLE_UNSTEADY)) {
-        look_put_obstacle(t->look, OBSTACLE_UNSTEADY, &text);
+        observation_put_obstacle(t->read_status, OBSTACLE_UNSTEADY, &text);
     }
     warn_if_any(t, &text);
 }
@@ -184,7 +184,7 @@ typedef void reason_fn(const struct take_out *t, struct buf *out);
 
 static void put_absent(const struct take_out *t, struct buf *out)
 {
-    look_put_obstacle(t->look, OBSTACLE_NEEDS_ABSENT, out);
+    observation_put_obstacle(t->read_status, OBSTACLE_NEEDS_ABSENT, out);
 }
 
 static void put_stuck(const struct take_out *t, struct buf *out)
@@ -387,7 +387,7 @@ static void refuse_outage(struct take_out *t)
 {
     struct buf text = BUF_INIT;
 
-    outage_put(t->look, &text);
+    outage_put(t->read_status, &text);
     if (t->machine.newcomer) {
         buf_printf(&text,
                    ", so that member stays. %s has been added: start a standby there and repeat "

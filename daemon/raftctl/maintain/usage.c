@@ -68,7 +68,7 @@ static int check_proof(struct ctl_error *e)
 /* Fails if the program `name` cannot be run. Does nothing if `name` is NULL. */
 static int check_program(const char *name, struct ctl_error *e)
 {
-    const int error = name ? spawn_look(name) : 0;
+    const int error = name ? spawn_find_program(name) : 0;
 
     if (error) {
         (void)ctl_fail(e, -error, "cannot run %s: %s", name, err_text(-error));

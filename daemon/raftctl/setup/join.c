@@ -373,7 +373,7 @@ static int confirm(struct join *j, struct ctl_error *e)
     const int code = ask_cluster(j, false, e);
 
     if (code == -RD_EALREADY_MEMBER && s->data.is_running &&
-        node_data_look(j->ctl, s->data_dir, &s->data, &ignored) == 0 && site_is_member(s)) {
+        node_data_inspect(j->ctl, s->data_dir, &s->data, &ignored) == 0 && site_is_member(s)) {
         return 0;
     }
     return code;

@@ -17,11 +17,11 @@ enum { FOUNDED_INDEX = 2, FOUNDED_TERM = 1 };
 
 /* ---- Inspecting ---- */
 
-static enum node_data_kind kind_of(const struct look *l)
+static enum node_data_kind kind_of(const struct dir_summary *l)
 {
     const struct store_found *f = &l->found;
 
-    if (look_removed(l)) {
+    if (dir_summary_removed_at(l)) {
         return DATA_REMOVED;
     }
     if (f->term == 0 && f->last == 0) {
@@ -33,7 +33,7 @@ static enum node_data_kind kind_of(const struct look *l)
                : DATA_MEMBER;
 }
 
-static int look_job(const void *data_dir, void *answer)
+static int inspect_job(const void *data_dir, void *answer)
 {
     static const enum node_data_kind kinds[] = {[STORE_HOLDS_NOTHING] = DATA_NONE,
                                                 [STORE_HOLDS_HALF_MADE] = DATA_HALF_MADE,
@@ -44,8 +44,8 @@ static int look_job(const void *data_dir, void *answer)
     int code = store_offline_peek(data_dir, &holds);
 
     if (code == 0 && holds == STORE_HOLDS_STORE) {
-        struct look *l = mem_zalloc(sizeof *l);
-        code = look_at_dir(data_dir, l);
+        struct dir_summary *l = mem_zalloc(sizeof *l);
+        code = dir_summary_read(data_dir, l);
         *out = (struct node_data){0};
         if (code == 0) {
             *out = (struct node_data){.kind = kind_of(l),
@@ -83,7 +83,7 @@ static void ask_raftd(const struct ctl *ctl, struct node_data *out)
         [RAFTD_NONE] = DATA_UNANSWERED, [RAFTD_SILENT] = DATA_UNANSWERED,
         [RAFTD_IDLE] = DATA_UNUSED,     [RAFTD_EMPTY] = DATA_UNUSED,
         [RAFTD_MEMBER] = DATA_MEMBER,   [RAFTD_REMOVED] = DATA_REMOVED};
-    const struct raftd_seen seen = standstill_look(ctl, ctl->socket);
+    const struct raftd_seen seen = standstill_query_raftd(ctl, ctl->socket);
 
     out->kind = kinds[seen.kind];
     out->id = seen.id;
@@ -91,10 +91,10 @@ static void ask_raftd(const struct ctl *ctl, struct node_data *out)
     out->is_idle = seen.kind == RAFTD_IDLE;
 }
 
-int node_data_look(const struct ctl *ctl, const char *data_dir, struct node_data *out,
+int node_data_inspect(const struct ctl *ctl, const char *data_dir, struct node_data *out,
                    struct ctl_error *e)
 {
-    int code = run(data_dir, look_job, data_dir, out, e);
+    int code = run(data_dir, inspect_job, data_dir, out, e);
 
     if (code == 0 && out->is_running) {
         ask_raftd(ctl, out);
@@ -113,7 +113,7 @@ static int discard_job(const void *arg, void *answer)
 {
     const struct discarding *d = arg;
     struct node_data now;
-    int code = look_job(d->data_dir, &now);
+    int code = inspect_job(d->data_dir, &now);
 
     (void)answer;
     if (code == 0 && now.kind != d->seen) {
@@ -155,7 +155,7 @@ static struct state *first_state(void)
 
 int node_data_found(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e)
 {
-    struct look_founding f = {
+    struct new_store f = {
         .data_dir = data_dir,
         .self = {.id = id, .role = RAFT_VOTER, .session = 1},
         .state = first_state(),
@@ -164,7 +164,7 @@ int node_data_found(const char *data_dir, uint32_t id, const char *address, stru
     (void)snprintf(f.self.address, sizeof f.self.address, "%s", address);
     entropy_fill(&f.cluster, sizeof f.cluster);
     memcpy(&f.at.chain, f.cluster.bytes, sizeof f.at.chain);
-    int code = run(data_dir, look_found, &f, NULL, e);
+    int code = run(data_dir, new_store_create, &f, NULL, e);
     state_free(f.state);
     return code;
 }

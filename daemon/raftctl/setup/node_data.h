@@ -28,7 +28,7 @@ struct node_data {
 
 /* Determines what the data directory contains, without changing it. If a raftd uses the directory,
  * that raftd is asked through ctl's socket. */
-int node_data_look(const struct ctl *ctl, const char *data_dir, struct node_data *out,
+int node_data_inspect(const struct ctl *ctl, const char *data_dir, struct node_data *out,
                    struct ctl_error *e);
 
 /* Empties the data directory. Fails if its kind of contents has changed since `seen` was

@@ -388,7 +388,7 @@ static int load(struct renewal *r, struct ctl_error *e)
     }
     node_config_use_socket(r->ctl, r->inv, &r->config);
     code = check_identity(r, e);
-    code = code ? code : node_data_look(r->ctl, r->config.data_dir, &r->data, e);
+    code = code ? code : node_data_inspect(r->ctl, r->config.data_dir, &r->data, e);
     return code ? code : check_data(r, e);
 }
 

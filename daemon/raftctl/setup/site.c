@@ -300,7 +300,7 @@ int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out, 
         return code;
     }
     place_close(&p);
-    return node_data_look(ctl, s->data_dir, &s->data, e);
+    return node_data_inspect(ctl, s->data_dir, &s->data, e);
 }
 
 void site_close(struct site *s)
@@ -525,7 +525,7 @@ int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e)
                                         .is_service = s->is_service,
                                         .stops_idle = s->is_service};
     int code = standstill_begin(ctl, &s->standstill, e);
-    code = code ? code : node_data_look(ctl, s->data_dir, &s->data, e);
+    code = code ? code : node_data_inspect(ctl, s->data_dir, &s->data, e);
     code = code ? code : check_data(s, false, e);
     if (code && was_running && !s->data.is_running) {
         return ctl_fail(e, code, "%s" SITE_STOPPED, e->message);

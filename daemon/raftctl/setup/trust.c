@@ -3,7 +3,7 @@
 #include "client/wait.h"
 
 /* a member's report of its last step may take this long to arrive */
-enum { NEWS_MS = 1500, LOOK_MS = 20 };
+enum { NEWS_MS = 1500, POLL_MS = 20 };
 
 typedef bool is_behind_fn(const struct roster_member *m, const struct issuers *issuers);
 
@@ -39,7 +39,7 @@ static int find_behind(struct ctl *ctl, is_behind_fn *is_behind, const struct is
         for (const struct roster_member *m = r->members; !*out && m < r->members + r->count; m++) {
             *out = m->id != r->self && !m->is_invited && is_behind(m, issuers) ? m : NULL;
         }
-    } while (*out && wait_again(deadline, LOOK_MS));
+    } while (*out && wait_again(deadline, POLL_MS));
     return 0;
 }
 

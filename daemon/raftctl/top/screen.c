@@ -75,7 +75,7 @@ static void obey_signal(void)
 static const struct {
     short letters, ground;
     attr_t with_colour, without_colour;
-} looks[STYLE_COUNT] = {
+} style_attributes[STYLE_COUNT] = {
     [STYLE_PLAIN] = {DEFAULT_COLOUR, DEFAULT_COLOUR, A_NORMAL, A_NORMAL},
     [STYLE_BAR] = {DEFAULT_COLOUR, DEFAULT_COLOUR, A_REVERSE, A_REVERSE},
     [STYLE_HEAD] = {DEFAULT_COLOUR, DEFAULT_COLOUR, A_BOLD, A_BOLD},
@@ -116,7 +116,7 @@ bool screen_open(void)
     coloured =
         terminal_has_colour() && has_colors() && start_color() == OK && use_default_colors() == OK;
     for (int style = STYLE_PLAIN + 1; coloured && style < STYLE_COUNT; style++) {
-        (void)init_pair((short)style, looks[style].letters, looks[style].ground);
+        (void)init_pair((short)style, style_attributes[style].letters, style_attributes[style].ground);
     }
     return true;
 }
@@ -141,8 +141,8 @@ static void show_line(int row, const struct picture_line *line)
 {
     enum style style = line->style;
 
-    bkgdset(' ' | (coloured ? looks[style].with_colour | (attr_t)COLOR_PAIR((int)style)
-                            : looks[style].without_colour));
+    bkgdset(' ' | (coloured ? style_attributes[style].with_colour | (attr_t)COLOR_PAIR((int)style)
+                            : style_attributes[style].without_colour));
     (void)move(row, 0);
     (void)clrtoeol();
     for (const char *text = line->text; *text;) {

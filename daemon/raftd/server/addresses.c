@@ -75,7 +75,7 @@ void server_address_review(struct server *s)
 
 /* ---- An address that the host has lost ---- */
 
-enum { LOOK_MS = 2000 };
+enum { POLL_MS = 2000 };
 
 /* The key under which the address book keeps the `advertise` address, if this host has had it. */
 static const struct host_port own_row = {"advertise.invalid", 1};
@@ -123,7 +123,7 @@ static void put_lost(struct server *s, struct buf *out)
     struct host_port own;
 
     if (units_parse_host_port(advertise, &own) == 0 && !units_is_loopback(advertise) &&
-        address_list_look_up(&advertised, own.host, own_row.port, AI_NUMERICHOST) == 0 &&
+        address_list_resolve(&advertised, own.host, own_row.port, AI_NUMERICHOST) == 0 &&
         has_lost_advertised(s, &advertised)) {
         buf_printf(out, "its host no longer has the address %s, which it advertises", own.host);
     } else if (has_lost_bound(s)) {
@@ -135,10 +135,10 @@ void server_address_turn(struct server *s)
 {
     struct buf lost = BUF_INIT;
 
-    if (s->now < s->address.look_at) {
+    if (s->now < s->address.poll_at) {
         return;
     }
-    s->address.look_at = s->now + LOOK_MS;
+    s->address.poll_at = s->now + POLL_MS;
     put_lost(s, &lost);
     node_set_finding(s->node, PROBLEM_ADDRESS_MISSING, lost.size ? buf_str(&lost) : NULL);
     buf_done(&lost);

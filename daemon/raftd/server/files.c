@@ -13,7 +13,7 @@
 #define SCRUB_VARIABLE "RAFTD_TEST_SCRUB_MS"
 
 enum {
-    LOOK_MS = 1000,
+    POLL_MS = 1000,
     LATE_MS = 10000,
     HOUR_MS = 3600 * 1000,
     SCRUB_EVERY_MS = 24 * HOUR_MS,
@@ -49,11 +49,11 @@ static void close_audit(void *audit)
 
 const struct store_auditor server_auditor = {open_audit, count_row, matches_mark, close_audit};
 
-static void run_look(void *arg)
+static void run_presence_check(void *arg)
 {
     struct files_job *job = arg;
 
-    job->found = store_look(job->store);
+    job->found = store_check_files(job->store);
 }
 
 static void run_step(void *arg)
@@ -82,7 +82,7 @@ static void run_if_due(const struct server *s, struct files_check *c)
 
 enum store_verdict server_files_verdict(const struct server *s)
 {
-    return s->files.look.found.verdict == STORE_LOST ? STORE_LOST : s->files.damage.verdict;
+    return s->files.presence.found.verdict == STORE_LOST ? STORE_LOST : s->files.damage.verdict;
 }
 
 /* Returns why the check is inconclusive, because it is late or has failed, or NULL if it is
@@ -99,10 +99,10 @@ static void report_findings(struct server *s)
 {
     const struct server_files *f = &s->files;
     const enum store_verdict verdict = server_files_verdict(s);
-    const char *inconclusive = why_inconclusive(s, &f->look) ? why_inconclusive(s, &f->look) : why_inconclusive(s, &f->scrub);
+    const char *inconclusive = why_inconclusive(s, &f->presence) ? why_inconclusive(s, &f->presence) : why_inconclusive(s, &f->scrub);
 
     node_set_finding(s->node, PROBLEM_FILES_LOST,
-                     verdict == STORE_LOST ? f->look.found.text : NULL);
+                     verdict == STORE_LOST ? f->presence.found.text : NULL);
     node_set_finding(s->node, PROBLEM_FILES_DAMAGED, f->damage.verdict ? f->damage.text : NULL);
     node_set_finding(s->node, PROBLEM_FILES_UNCHECKED, verdict ? NULL : inconclusive);
     node_set_log_lost(s->node, verdict >= STORE_LOG_DAMAGED);
@@ -122,25 +122,25 @@ void server_files_check_batch(struct server *s)
     const struct store_finding *found = store_batch_finding(s->store);
 
     if (found->verdict == STORE_LOST) {
-        s->files.look.found = *found;
-        s->files.is_look_outdated = is_busy(&s->files.look);
+        s->files.presence.found = *found;
+        s->files.is_presence_outdated = is_busy(&s->files.presence);
         report_findings(s);
     }
 }
 
 /* Stores the result of the check that the files exist. A loss ends only if a check that began after
  * it has found all files. */
-static void take_look(struct server *s)
+static void finish_presence_check(struct server *s)
 {
     struct server_files *f = &s->files;
-    const struct store_finding *found = &f->look.job.found;
+    const struct store_finding *found = &f->presence.job.found;
 
-    if (!f->is_look_outdated &&
-        (f->look.found.verdict != STORE_LOST || found->verdict != STORE_UNCHECKED)) {
-        f->look.found = *found;
+    if (!f->is_presence_outdated &&
+        (f->presence.found.verdict != STORE_LOST || found->verdict != STORE_UNCHECKED)) {
+        f->presence.found = *found;
     }
-    f->is_look_outdated = false;
-    f->look.at = s->now + LOOK_MS;
+    f->is_presence_outdated = false;
+    f->presence.at = s->now + POLL_MS;
 }
 
 void server_files_note(struct server *s, const struct node_out *out)
@@ -220,13 +220,13 @@ void server_files_turn(struct server *s)
 {
     struct server_files *f = &s->files;
 
-    if (background_job_collect(f->look.runner, 0)) {
-        take_look(s);
+    if (background_job_collect(f->presence.runner, 0)) {
+        finish_presence_check(s);
     }
     if (f->scrub.runner && background_job_collect(f->scrub.runner, 0)) {
         take_step(s);
     }
-    run_if_due(s, &f->look);
+    run_if_due(s, &f->presence);
     if (may_scrub(s)) {
         if (!f->scrub.runner && s->now >= scrub_due(f)) {
             begin_scrub(s);
@@ -241,12 +241,12 @@ void server_files_turn(struct server *s)
 mono_ms server_files_due(const struct server *s)
 {
     const struct server_files *f = &s->files;
-    const mono_ms look = is_busy(&f->look) ? UINT64_MAX : f->look.at;
+    const mono_ms presence_at = is_busy(&f->presence) ? UINT64_MAX : f->presence.at;
 
     if (!may_scrub(s) || is_busy(&f->scrub)) {
-        return look;
+        return presence_at;
     }
-    return mono_earlier(look, f->scrub.runner ? f->scrub.at : scrub_due(f));
+    return mono_earlier(presence_at, f->scrub.runner ? f->scrub.at : scrub_due(f));
 }
 
 void server_files_open(struct server *s)
@@ -255,8 +255,8 @@ void server_files_open(struct server *s)
     const uint64_t test_ms = text ? strtoull(text, NULL, 10) : 0;
     struct server_files *f = &s->files;
 
-    f->look.job.store = f->scrub.job.store = s->store;
-    f->look.runner = background_job_open(s->base, "raftd-files", run_look, &f->look.job);
+    f->presence.job.store = f->scrub.job.store = s->store;
+    f->presence.runner = background_job_open(s->base, "raftd-files", run_presence_check, &f->presence.job);
     f->scrub_every_ms = test_ms ? test_ms : SCRUB_EVERY_MS;
     f->scrub_at = s->now + (test_ms ? test_ms : SCRUB_FIRST_MS);
 }
@@ -273,7 +273,7 @@ void server_files_open(struct server *s)
 
 void server_files_close(struct server *s)
 {
-    struct background_job *jobs[] = {s->files.look.runner, s->files.scrub.runner};
+    struct background_job *jobs[] = {s->files.presence.runner, s->files.scrub.runner};
 
     for (size_t i = 0; i < sizeof jobs / sizeof jobs[0]; i++) {
         if (jobs[i] && !background_job_close(jobs[i], SERVER_READ_WAIT_MS)) {

@@ -27,8 +27,8 @@ struct files_check {
 };
 
 struct server_files {
-    struct files_check look, scrub;
-    bool is_look_outdated; /* a batch has found a loss since the running check began */
+    struct files_check presence, scrub;
+    bool is_presence_outdated; /* a batch has found a loss since the running check began */
     mono_ms scrub_every_ms;
     mono_ms scrub_at;            /* when the next scrub begins */
     mono_ms scrub_began;         /* start of the latest scrub */

@@ -13,7 +13,7 @@
 #include "store/worker.h"
 
 enum {
-    LOOK_MS = 1000,
+    POLL_MS = 1000,
     UNUSED_MIN = 1 << 20, /* fewer unused bytes are not worth a trim */
     WASTE_PER_US = 1024,  /* see should_trim() */
     MAPS_MAX = 2,         /* of the log and of the state */
@@ -152,7 +152,7 @@ static void unmap_pages(const struct map *map)
 
 /* ---- The thread ---- */
 
-static uint32_t look(void *memory, bool *news)
+static uint32_t poll_memory(void *memory, bool *news)
 {
     struct memory *m = memory;
 
@@ -163,12 +163,12 @@ static uint32_t look(void *memory, bool *news)
     if (should_trim(m)) {
         trim(m);
     }
-    return LOOK_MS;
+    return POLL_MS;
 }
 
 static int start(struct memory *m)
 {
-    int code = store_worker_init(&m->worker, "raftd-memory", "memory", NULL, look, m);
+    int code = store_worker_init(&m->worker, "raftd-memory", "memory", NULL, poll_memory, m);
 
     if (code == 0 && (code = store_worker_start(&m->worker)) != 0) {
         store_worker_done(&m->worker);

@@ -107,14 +107,14 @@ struct server_file {            /* raftd.conf as it was read for `status` */
 };
 
 struct server_cert_files { /* the files of [tls] as of the last check: cert_watch.c */
-    mono_ms look_at;
+    mono_ms poll_at;
     uint64_t stamp; /* a hash of their stat() results while they are the loaded ones; else 0 */
     int64_t reloaded_until; /* this and `obstacle` are described in core/health/certificate.h */
     const char *obstacle;
 };
 
 struct server_address { /* addresses.c */
-    mono_ms look_at;
+    mono_ms poll_at;
     bool had_advertised, had_bound; /* this process has seen that the host has these addresses */
 };
 
@@ -145,7 +145,7 @@ struct server_health {
 struct server_problems {
     struct problem_scan scan;
     struct problem_list list; /* as of the last scan, with the names of locks */
-    mono_ms look_at;          /* when the next scan is due */
+    mono_ms scan_at;          /* when the next scan is due */
     uint32_t steps;           /* the number of steps in the last scan of the locks */
 };
 

@@ -3,7 +3,7 @@
 #include "raftd/show/show.h"
 
 /* A scan of many locks is expensive, so the next one waits 1 ms for this many steps. */
-enum { LOOK_STEPS_PER_MS = 8 };
+enum { SCAN_STEPS_PER_MS = 8 };
 
 static void put_reached(const struct report_limit *limits, uint32_t count, struct buf *out)
 {
@@ -27,16 +27,16 @@ static void note_limits(struct server *s, const struct report_status *status)
     buf_done(&detail);
 }
 
-void show_look_turn(struct server *s)
+void show_scan_turn(struct server *s)
 {
     struct report_status status;
 
-    if (s->now < s->problems.look_at) {
+    if (s->now < s->problems.scan_at) {
         return;
     }
     show_status(s, true, &status);
     note_limits(s, &status);
     s->problems.list = status.problems;
-    s->problems.look_at = s->now + max_u32(SCAN_INTERVAL_MS, s->problems.steps / LOOK_STEPS_PER_MS);
+    s->problems.scan_at = s->now + max_u32(SCAN_INTERVAL_MS, s->problems.steps / SCAN_STEPS_PER_MS);
     show_past_turn(s);
 }

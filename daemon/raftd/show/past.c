@@ -32,7 +32,7 @@ static void log_problem(void *server, const struct past_problem *past,
 void show_past_turn(struct server *s)
 {
     if (!s->draining) {
-        past_problems_follow(&s->past, &(struct past_look){.list = &s->problems.list,
+        past_problems_follow(&s->past, &(struct past_scan){.list = &s->problems.list,
                                                            .self = s->config->node_id,
                                                            .now = s->now,
                                                            .wall_ms = mono_wall_ms(),

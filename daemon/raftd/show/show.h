@@ -44,7 +44,7 @@ void show_problems(struct server *s, const struct lock_scan *locks, bool shows_l
                    struct report_status *out);
 
 /* Refreshes s->problems.list, at most twice a second. Call it after each turn of the loop. */
-void show_look_turn(struct server *s);
+void show_scan_turn(struct server *s);
 
 /* Returns true until this process knows a leader and has its report, or knows that there is no
  * leader. */

@@ -136,7 +136,7 @@ static uint64_t etag_of(const struct server *s, const struct node_public *p,
     return monitor_etag(leader_hash(p, web), (uint16_t)s->config->node_id, (uint16_t)own_state);
 }
 
-static void look(const struct server *s, struct node_public *p, struct report_web *web)
+static void read_leader_state(const struct server *s, struct node_public *p, struct report_web *web)
 {
     struct raft_view view;
 
@@ -155,7 +155,7 @@ static void state(void *server, struct monitor_state *out)
     struct report_web web;
     const char *why[CHECKS];
 
-    look(s, &p, &web);
+    read_leader_state(s, &p, &web);
     *out =
         (struct monitor_state){.etag = web.etag,
                                .is_known = p.leader != 0,
@@ -169,7 +169,7 @@ static void put_leader(void *server, struct buf *out)
     struct node_public p;
     struct report_web web;
 
-    look(server, &p, &web);
+    read_leader_state(server, &p, &web);
     show_record_claim(server, &p);
     report_web(out, &p, &web);
 }

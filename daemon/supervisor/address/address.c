@@ -15,7 +15,7 @@
 #include "supervisor/lockfile/lock_file.h"
 
 enum {
-    LOOK_MS = 250,     /* between two checks of the interface, unless a put does one */
+    POLL_MS = 250,     /* between two checks of the interface, unless a put does one */
     LEFT_MS = 25,      /* between two checks for an address that a killed holder has left */
     NO_LINK_MS = 1000, /* a holder tolerates a missing link for this long */
     ALL_PUT_MS = 600,  /* more than the time between two puts */
@@ -260,7 +260,7 @@ static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl
         return 0;
     }
     a->down_since = a->down_since ? a->down_since : now;
-    a->retry_at = now + LOOK_MS;
+    a->retry_at = now + POLL_MS;
     return now < a->down_since + NO_LINK_MS ? 0 : code;
 }
 
@@ -288,7 +288,7 @@ static void make_sure_it_is_gone(struct address *a, uint64_t now)
     const int code = take_off(a);
 
     a->not_removed = a->not_removed ? a->not_removed : code;
-    a->resource.due = now + LOOK_MS;
+    a->resource.due = now + POLL_MS;
     if (code && now < a->gone_at) {
         return;
     }

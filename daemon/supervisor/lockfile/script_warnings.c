@@ -67,7 +67,7 @@ static bool is_in_path(const char *name, const struct script_use *use)
     for (size_t size; *path; path += size + (path[size] == ':')) {
         size = strcspn(path, ":");
         (void)snprintf(file, sizeof file, "%.*s%s%s", (int)size, path, size ? "/" : "", name);
-        if (spawn_look(file) == 0) {
+        if (spawn_find_program(file) == 0) {
             return true;
         }
     }
@@ -76,7 +76,7 @@ static bool is_in_path(const char *name, const struct script_use *use)
 
 static void warn_of_missing(const char *name, struct buf *out)
 {
-    if (spawn_look(name) == 0) {
+    if (spawn_find_program(name) == 0) {
         buf_printf(out,
                    "systemd will not find '%s', because it runs the script in / and with its own "
                    "PATH. Write the absolute path",
@@ -106,7 +106,7 @@ static void check_program(const char *name, const struct script_use *use, struct
         buf_printf(out, "%s is not a regular file. Name a program", name);
     } else if (!(st.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH))) {
         buf_printf(out, "%s is not executable. Run: chmod +x %s", name, shell_path(name).text);
-    } else if (spawn_look(file) && (geteuid() == 0 || !use->is_for_systemd)) {
+    } else if (spawn_find_program(file) && (geteuid() == 0 || !use->is_for_systemd)) {
         buf_printf(out,
                    "this user may not execute %s. Check its permissions, and its mount for noexec",
                    name);

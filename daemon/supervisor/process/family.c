@@ -74,7 +74,7 @@ static void add_listed(struct family *f, int fd)
 
 /* Fills `f->pids` with the direct children. No child leaves the list during the read, because only
  * this process reaps them. */
-static void look(struct family *f)
+static void list_children(struct family *f)
 {
     f->count = 0;
     f->more = false;
@@ -84,7 +84,7 @@ static void look(struct family *f)
 
 void family_spare(struct family *f)
 {
-    look(f);
+    list_children(f);
     memcpy(f->spared, f->pids, f->count * sizeof f->pids[0]);
     f->spared_count = f->count;
 }
@@ -163,7 +163,7 @@ static int open_descendant(const struct family *f, uint32_t i)
  * may end the parent. Direct children get the signal even if /proc hides them. */
 static void signal_each(struct family *f, int number, pid_t group, bool inside)
 {
-    look(f);
+    list_children(f);
     const uint32_t children = f->count;
     for (uint32_t i = 0; i < f->count; i++) {
         bool is_meant = (getpgid(f->pids[i]) == group) == inside;
@@ -211,7 +211,7 @@ struct family_names family_names(struct family *f, pid_t session, pid_t except)
 {
     struct family_names names = {""};
 
-    look(f);
+    list_children(f);
     const uint32_t children = f->count;
     for (uint32_t i = 0; i < f->count; i++) {
         const int process = open_descendant(f, i);
@@ -306,7 +306,7 @@ bool family_is_within(struct family *f, const char *cgroup)
     char path[PATH_MAX];
     bool is_within = family_cgroup(path, sizeof path) && is_below(path, cgroup);
 
-    look(f);
+    list_children(f);
     for (uint32_t i = 0; is_within && i < f->count; i++) {
         int process = open_descendant(f, i);
 
@@ -328,10 +328,10 @@ uint32_t family_reap(struct family *f, pid_t kept)
     uint32_t left;
     bool buried;
 
-    do { /* the children of a reaped process may have been inherited after look() */
+    do { /* the children of a reaped process may have been inherited after list_children() */
         left = 0;
         buried = false;
-        look(f);
+        list_children(f);
         for (uint32_t i = 0; i < f->count; i++) {
             if (f->pids[i] != kept) {
                 pid_t ended = waitpid(f->pids[i], NULL, WNOHANG);

@@ -286,7 +286,7 @@ static void take_orders(struct guardian *g, uint64_t now)
 
 /* Records the program's exit status if it has ended. The program is not reaped, so that the id of
  * its process group stays valid (guard.h). */
-static void look_at_command(struct guardian *g, uint64_t now)
+static void poll_program(struct guardian *g, uint64_t now)
 {
     siginfo_t i = {0};
 
@@ -339,7 +339,7 @@ static void finish(struct guardian *g, uint64_t now)
  * process of the program is left. */
 static bool act(struct guardian *g, uint64_t now)
 {
-    look_at_command(g, now);
+    poll_program(g, now);
     if (g->ended && !g->is_finished && !awaits_descendants(g, now)) {
         finish(g, now);
     } else if (!g->stopped_at && now >= g->times.term_at) {

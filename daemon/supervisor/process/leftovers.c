@@ -12,7 +12,7 @@
 
 enum {
     SETTLE_MS = 100, /* for a new process to call setsid() or exec(), or to end */
-    LOOK_MS = 5,
+    POLL_MS = 5,
     NAMESAKES_MAX = 8, /* bounds a check that leaves a process each time */
     FLAGS_FIELD = 7,   /* of /proc/PID/stat, after the name */
     FORKED_WITHOUT_EXEC = 0x40,
@@ -77,8 +77,8 @@ struct leftovers leftovers_sort(struct family *f, pid_t shell, bool has_ended, b
     struct leftovers found = {0};
 
     for (int ms = 0; family_reap(f, shell) && has_ended && may_stay && ms < SETTLE_MS;
-         ms += LOOK_MS) {
-        (void)poll(NULL, 0, LOOK_MS);
+         ms += POLL_MS) {
+        (void)poll(NULL, 0, POLL_MS);
     }
     for (uint32_t i = 0; i < f->count; i++) {
         const bool is_in_group = getpgid(f->pids[i]) == shell;

@@ -192,7 +192,7 @@ static void take_output(struct runner *r, int *fd, struct last_line *line)
     }
 }
 
-static void look_for_end(struct runner *r)
+static void poll_exit(struct runner *r)
 {
     siginfo_t end = {0};
 
@@ -227,7 +227,7 @@ bool runner_step(struct runner *r)
     if (!r->runs) {
         return false;
     }
-    look_for_end(r);
+    poll_exit(r);
     for (int i = 0; i < RUNNER_STREAMS; i++) {
         take_output(r, &r->pipes[i], &r->lines[i]);
     }

@@ -81,7 +81,7 @@ int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline)
     return errno;
 }
 
-static int look_at(const char *file)
+static int check_executable(const char *file)
 {
     struct stat found;
 
@@ -91,19 +91,19 @@ static int look_at(const char *file)
     return S_ISREG(found.st_mode) && faccessat(AT_FDCWD, file, X_OK, AT_EACCESS) == 0 ? 0 : EACCES;
 }
 
-int spawn_look(const char *name)
+int spawn_find_program(const char *name)
 {
     const char *path = getenv("PATH"); /* NOLINT(concurrency-mt-unsafe): one thread */
     char file[PATH_MAX];
     int error = ENOENT;
 
     if (!name[0] || strchr(name, '/')) {
-        return look_at(name);
+        return check_executable(name);
     }
     for (path = path ? path : "/bin:/usr/bin"; error && path; path = path[0] ? path + 1 : NULL) {
         size_t size = strcspn(path, ":");
         (void)snprintf(file, sizeof file, "%.*s%s%s", (int)size, path, size ? "/" : "", name);
-        int found = look_at(file);
+        int found = check_executable(file);
         error = found == 0 || found == EACCES ? found : error;
         path += size;
     }

@@ -52,7 +52,7 @@ int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline);
 
 /* Searches for an executable program of this name, as execvp() does. Returns 0, or the errno with
  * which execvp() would fail. */
-int spawn_look(const char *name);
+int spawn_find_program(const char *name);
 
 /* The exit statuses for a program that cannot be executed, as env, nice and timeout give them. */
 enum { SPAWN_NOT_RUNNABLE = 126, SPAWN_NOT_FOUND = 127 };

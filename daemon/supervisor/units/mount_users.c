@@ -20,7 +20,7 @@ struct mount {
 
 /* Calls statx() from the cache only, because the server of a network file system may be gone.
  * Returns true on success. */
-static bool look_at(int dir, const char *path, struct statx *out)
+static bool stat_cached(int dir, const char *path, struct statx *out)
 {
     return statx(dir, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, out) == 0;
 }
@@ -35,7 +35,7 @@ static bool leads_into(int dir, const char *link, const struct mount *m)
     struct statx file;
 
     return readlinkat(dir, link, path, sizeof path - 1) > 0 && strncmp(path, m->where, size) == 0 &&
-           (path[size] == '/' || !path[size]) && look_at(dir, link, &file) &&
+           (path[size] == '/' || !path[size]) && stat_cached(dir, link, &file) &&
            file.stx_dev_major == m->root.stx_dev_major &&
            file.stx_dev_minor == m->root.stx_dev_minor;
 }
@@ -84,7 +84,7 @@ static void put_name(int process, const char *pid, struct buf *out)
 void mount_users(const char *where, int number, struct buf *names)
 {
     struct mount m = {.where = where};
-    DIR *all = look_at(AT_FDCWD, where, &m.root) ? opendir("/proc") : NULL;
+    DIR *all = stat_cached(AT_FDCWD, where, &m.root) ? opendir("/proc") : NULL;
     uint32_t count = 0;
 
     for (const char *pid; (pid = next_name(all));) {

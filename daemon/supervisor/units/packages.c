@@ -233,7 +233,7 @@ static struct installation_sight read_dpkg(const struct packages *p, const struc
 /* Updates the cached state of dpkg if its files or locks have changed. apt holds lock-frontend
  * between its runs of dpkg, but also at a prompt. Two changes in quick succession may have the same
  * timestamp, so a recent one is read again. */
-static void look_at_dpkg(struct packages *p, const struct unit_group *t)
+static void poll_dpkg(struct packages *p, const struct unit_group *t)
 {
     const bool runs = is_locked(p, DPKG "lock-frontend") || is_locked(p, DPKG "lock");
     const struct timespec times[] = {changed_at(p, DPKG "status"), changed_at(p, DPKG "updates")};
@@ -248,11 +248,11 @@ static void look_at_dpkg(struct packages *p, const struct unit_group *t)
 /* Returns what dpkg, rpm or pacman is installing now. dnf and zypper hold rpm's lock only during a
  * transaction. pacman's lock is the existence of a file, which survives a crash, so only a recent
  * one counts. */
-struct installation_sight packages_look(struct packages *p, const struct unit_group *t)
+struct installation_sight packages_poll(struct packages *p, const struct unit_group *t)
 {
     struct installation_sight other = {.kind = INSTALLATION_OF_UNKNOWN};
 
-    look_at_dpkg(p, t);
+    poll_dpkg(p, t);
     if (is_locked(p, "var/lib/rpm/.rpm.lock") || is_locked(p, "usr/lib/sysimage/rpm/.rpm.lock")) {
         other.manager = "rpm";
     } else if (is_recent(changed_at(p, "var/lib/pacman/db.lck"), INSTALLATION_TIMEOUT_MS / 1000)) {

@@ -12,6 +12,6 @@ struct packages {     /* begins as zeros, except for `root` */
     struct installation_sight of_dpkg;
 };
 
-struct installation_sight packages_look(struct packages *p, const struct unit_group *t);
+struct installation_sight packages_poll(struct packages *p, const struct unit_group *t);
 
 #endif

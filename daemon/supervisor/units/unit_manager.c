@@ -33,7 +33,7 @@ struct unit_manager {
     struct unit_manager_report report; /* the most recent report */
     char why[UNIT_WHY_SIZE];           /* the reason in that report, before explain_failure() */
     uint64_t opened_at_ms; /* when this process opened the gate, on the wall clock; or 0 */
-    struct systemctl look, action;
+    struct systemctl poll, action;
     struct unit_event acted; /* `has_changed` and `is_foreign` */
     const char *why_sealed;    /* why this process has closed all gates; "" if it has not */
     struct timespec loaded_at;
@@ -102,7 +102,7 @@ static void finish(struct unit_manager *s, int code, const char *what)
 
 static void call_systemctl(struct unit_manager *s, enum unit_action action)
 {
-    systemctl_start(action == UNIT_ACTION_POLL ? &s->look : &s->action, action, &s->machine.group);
+    systemctl_start(action == UNIT_ACTION_POLL ? &s->poll : &s->action, action, &s->machine.group);
 }
 
 static void seek(struct unit_manager *s, enum unit_action action)
@@ -301,8 +301,8 @@ static void dispatch_event(struct unit_manager *s, const struct unit_event *even
 {
     watch_groups(s);
     unit_machine_step(&s->machine, mono_now_ms(), event, &s->actions);
-    if (!s->machine.is_looking) {
-        systemctl_give_up(&s->look);
+    if (!s->machine.is_polling) {
+        systemctl_give_up(&s->poll);
     }
     for (uint32_t i = 0; i < s->actions.count; i++) {
         const enum unit_action action = s->actions.items[i];
@@ -353,7 +353,7 @@ static struct unit_event end_of(struct unit_manager *s, struct systemctl *ended)
 {
     struct unit_event event = s->acted;
 
-    event.type = ended == &s->look ? UNIT_EVENT_POLLED : UNIT_EVENT_ACTED;
+    event.type = ended == &s->poll ? UNIT_EVENT_POLLED : UNIT_EVENT_ACTED;
     event.text = buf_str(&ended->output);
     event.has_failed = ended->has_failed;
     return event;
@@ -377,7 +377,7 @@ static struct unit_event next_event(struct unit_manager *s)
     if (has_reloaded(s)) {
         return (struct unit_event){.type = UNIT_EVENT_RELOADED};
     }
-    return systemctl_has_ended(&s->look) ? end_of(s, &s->look)
+    return systemctl_has_ended(&s->poll) ? end_of(s, &s->poll)
                                          : (struct unit_event){.type = UNIT_EVENT_TIMER};
 }
 
@@ -385,12 +385,12 @@ static void doze(struct unit_manager *s)
 {
     const mono_ms now = mono_now_ms();
     const mono_ms step_at =
-        mono_earlier(runner_due(&s->look.runner), runner_due(&s->action.runner));
+        mono_earlier(runner_due(&s->poll.runner), runner_due(&s->action.runner));
     const mono_ms due = mono_earlier(unit_machine_due(&s->machine, now), step_at);
     const mono_ms until = mono_earlier(due, now + DOZE_MS_MAX);
 
     s->polled[0] = (struct pollfd){.fd = s->socket, .events = POLLIN};
-    runner_fds(&s->look.runner, &s->polled[1]);
+    runner_fds(&s->poll.runner, &s->polled[1]);
     runner_fds(&s->action.runner, &s->polled[1 + RUNNER_FDS]);
     (void)poll(s->polled, s->polled_count, until > now ? (int)(until - now) : 0);
 }
@@ -401,7 +401,7 @@ static void take_turn(struct unit_manager *s)
     struct installation_sight sight;
 
     if (unit_machine_needs_package_state(&s->machine, event.type)) {
-        sight = packages_look(&s->packages, &s->machine.group);
+        sight = packages_poll(&s->packages, &s->machine.group);
         event.sight = &sight;
     }
     dispatch_event(s, &event);
@@ -479,7 +479,7 @@ uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
         refused =
             t->slots[i].is_read && unit_group_find_refusal(t, &t->slots[i], out->status.why) ? i + 1 : refused;
     }
-    systemctl_give_up(&s->look);
+    systemctl_give_up(&s->poll);
     systemctl_give_up(&s->action);
     forget_groups(s);
     mem_free(s);

@@ -2,7 +2,7 @@ make_certs = meson.project_source_root() / 'tests/lib/make-certs'
 # A message that arrives is freed by the rooms it is made for.
 net_fixture_lib = static_library('net_fixture', 'far.c', 'fixture.c', 'names.c', files('../../../daemon/core/node/types.c'),
   dependencies: [net, raft, cmocka], kwargs: unit_build)
-net_fixture = declare_dependency(link_with: net_fixture_lib, link_args: '-Wl,--wrap=address_list_look_up',
+net_fixture = declare_dependency(link_with: net_fixture_lib, link_args: '-Wl,--wrap=address_list_resolve',
   dependencies: [net, raft, cmocka])
 foreach file : ['address_book', 'attempt', 'conn', 'dial', 'duplicates', 'inbound', 'link', 'listener', 'log_limit', 'net', 'pace', 'queue',
               'recall', 'resolver', 'review', 'socket', 'tls', 'tls_crowd', 'tls_files', 'tunnel']

@@ -19,9 +19,9 @@ static struct name {
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 
-int __real_address_list_look_up(struct address_list *list, const char *host, uint16_t port,
+int __real_address_list_resolve(struct address_list *list, const char *host, uint16_t port,
                                 int flags);
-int __wrap_address_list_look_up(struct address_list *list, const char *host, uint16_t port,
+int __wrap_address_list_resolve(struct address_list *list, const char *host, uint16_t port,
                                 int flags);
 
 /* Takes the mutex, and returns the row of the host or an unused row. */
@@ -88,7 +88,7 @@ void names_reset_counts(void)
     }
 }
 
-int __wrap_address_list_look_up(struct address_list *list, const char *host, uint16_t port,
+int __wrap_address_list_resolve(struct address_list *list, const char *host, uint16_t port,
                                 int flags)
 {
     struct name *name = lock_name(host);
@@ -96,7 +96,7 @@ int __wrap_address_list_look_up(struct address_list *list, const char *host, uin
 
     if (!name->host || flags & AI_NUMERICHOST) {
         unlock();
-        return __real_address_list_look_up(list, host, port, flags);
+        return __real_address_list_resolve(list, host, port, flags);
     }
     name->lookups++;
     while (name->hangs) {
@@ -106,7 +106,7 @@ int __wrap_address_list_look_up(struct address_list *list, const char *host, uin
     (void)snprintf(text, sizeof text, "%s", name->addresses);
     unlock();
     for (char *rest = text; !code && rest;) {
-        rd_assert(__real_address_list_look_up(list, strsep(&rest, " "), port, AI_NUMERICHOST) == 0);
+        rd_assert(__real_address_list_resolve(list, strsep(&rest, " "), port, AI_NUMERICHOST) == 0);
     }
     return code;
 }

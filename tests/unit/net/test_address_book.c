@@ -13,8 +13,8 @@ static struct address_list list_of(const char *first, const char *second)
 {
     struct address_list list = {0};
 
-    assert_int_equal(address_list_look_up(&list, first, web.port, AI_NUMERICHOST), 0);
-    assert_int_equal(address_list_look_up(&list, second, web.port, AI_NUMERICHOST), 0);
+    assert_int_equal(address_list_resolve(&list, first, web.port, AI_NUMERICHOST), 0);
+    assert_int_equal(address_list_resolve(&list, second, web.port, AI_NUMERICHOST), 0);
     return list;
 }
 

@@ -50,7 +50,7 @@ static uint64_t wire_run(struct wire *w, uint32_t ms)
     uint32_t end = w->ms + ms;
 
     while (w->ms < end) {
-        size_t allowed = pace_look(&w->pace, &w->sight);
+        size_t allowed = pace_update(&w->pace, &w->sight);
         pace_wrote(&w->pace, allowed);
         pace_is_short(&w->pace, true);
         w->written += allowed;

@@ -27,7 +27,7 @@ static int setup(void **state)
     s.m->net->config.book = &book;
     s.listener = raw_listen(&s.port);
     name.port = s.port;
-    assert_int_equal(address_list_look_up(&last, "127.0.0.1", s.port, AI_NUMERICHOST), 0);
+    assert_int_equal(address_list_resolve(&last, "127.0.0.1", s.port, AI_NUMERICHOST), 0);
     address_book_put(&book, &name, &last);
     return 0;
 }

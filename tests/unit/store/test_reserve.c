@@ -103,7 +103,7 @@ static void blocks_are_allocated_ahead_of_the_file(void **state)
     assert_false(now.low || news);
     assert_true(now.wanted_bytes > 0 && now.wanted_bytes <= 64 * MIB);
     assert_true(now.ahead_bytes == now.wanted_bytes && now.free_bytes > 0);
-    if (!r.looks) {
+    if (!r.only_measures) {
         assert_true(allocated(*state) >= now.wanted_bytes);
     }
     /* A large need at once. */

@@ -328,7 +328,7 @@ static void no_flip_ends_the_process(void **state)
 
 static void assert_look(enum store_verdict verdict, const char *words)
 {
-    const struct store_finding found = store_look(t.store);
+    const struct store_finding found = store_check_files(t.store);
 
     assert_int_equal(found.verdict, verdict);
     assert_non_null(strstr(found.text, words));

@@ -31,7 +31,7 @@ struct auto_handover {
     } predecessor;
     struct {
         raft_id member; /* reached by another voter, but not by this leader; 0 if none */
-        mono_ms since, look_at;
+        mono_ms since, check_at;
         struct handover_backoff pause;
     } links;
 };

@@ -71,7 +71,7 @@ uint32_t maintenance_obstacles(const struct maintenance *m, const struct mainten
             ~obstacle_if(has_begun, OBSTACLE_UNPROVEN));
 }
 
-/* Returns the action that answers the first obstacle, or MAINTENANCE_LOOK if there is no
+/* Returns the action that answers the first obstacle, or MAINTENANCE_POLL if there is no
  * obstacle. */
 static enum maintenance_act face_obstacles(const struct maintenance *m,
                                            const struct maintenance_facts *f)
@@ -113,7 +113,7 @@ static enum maintenance_act retreat(struct maintenance *m, const struct maintena
     m->phase = MAINTENANCE_RETREATING;
     m->tries_exec = false;
     if (has_to_stay(m)) {
-        return ends ? MAINTENANCE_GIVE_UP : enter(m, MAINTENANCE_WAITING, MAINTENANCE_LOOK);
+        return ends ? MAINTENANCE_GIVE_UP : enter(m, MAINTENANCE_WAITING, MAINTENANCE_POLL);
     }
     m->is_resumed = false;
     const bool is_stuck = ends && !f->succeeded;
@@ -138,7 +138,7 @@ static enum maintenance_act await_turn(struct maintenance *m, const struct maint
     m->is_resumed = m->is_resumed && !maintenance_has_ended(f);
     m->is_by_hand = m->is_by_hand && m->is_resumed;
     m->was_drained = m->is_resumed ? m->was_drained : f->is_drained;
-    if (obstacle == MAINTENANCE_LOOK && !f->must_end) {
+    if (obstacle == MAINTENANCE_POLL && !f->must_end) {
         m->has_handed_over = m->is_confirmed = false;
         m->is_untouched = !has_to_stay(m);
         m->stays = m->stays && m->is_resumed;
@@ -206,20 +206,20 @@ static enum maintenance_act try_exec(struct maintenance *m, const struct mainten
     }
     m->waives_exec = true;
     m->tries_exec = m->has_handed_over = false;
-    return MAINTENANCE_LOOK;
+    return MAINTENANCE_POLL;
 }
 
 /* Returns the action that waits for the applications on the new leader or takes the leadership
- * back, or MAINTENANCE_LOOK if no application needs this member. */
+ * back, or MAINTENANCE_POLL if no application needs this member. */
 static enum maintenance_act prove_exec(struct maintenance *m, const struct maintenance_facts *f)
 {
     if (m->force || f->leads) {
-        return MAINTENANCE_LOOK;
+        return MAINTENANCE_POLL;
     }
     m->tries_exec = f->exec == EXEC_RESTARTS;
     return m->tries_exec             ? MAINTENANCE_TAKE_LEAD
            : f->exec == EXEC_PROVING ? MAINTENANCE_AWAIT_EXEC
-                                     : MAINTENANCE_LOOK;
+                                     : MAINTENANCE_POLL;
 }
 
 /* Returns the next action after all locks have moved: confirm the quorum, hand over the leadership,
@@ -228,7 +228,7 @@ static enum maintenance_act let_go(struct maintenance *m, const struct maintenan
 {
     const enum maintenance_act for_exec = prove_exec(m, f);
 
-    if (for_exec != MAINTENANCE_LOOK) {
+    if (for_exec != MAINTENANCE_POLL) {
         m->is_confirmed = false;
         return for_exec;
     }
@@ -263,7 +263,7 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
     if (is_gone(m, f)) {
         m->is_confirmed = false;
         return f->must_end                    ? retreat(m, f)
-               : obstacle == MAINTENANCE_LOOK ? begin_work(m)
+               : obstacle == MAINTENANCE_POLL ? begin_work(m)
                                               : obstacle;
     }
     if (f->is_current && f->locks == MAINTENANCE_LOST) {
@@ -273,7 +273,7 @@ static enum maintenance_act empty(struct maintenance *m, const struct maintenanc
         m->is_confirmed = false;
         return MAINTENANCE_AWAIT_RAFTD;
     }
-    if (f->must_end || f->is_overdue || obstacle != MAINTENANCE_LOOK ||
+    if (f->must_end || f->is_overdue || obstacle != MAINTENANCE_POLL ||
         f->permit != MAINTENANCE_OWN) {
         return retreat(m, f);
     }
@@ -297,7 +297,7 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
     rd_assert(has_rebooted ? m->reboots : m->last == MAINTENANCE_RUN && m->has_command);
     if (has_rebooted && !may_go_down && !m->is_by_hand) {
         m->lacks_reboot = true;
-        return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_LOOK);
+        return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_POLL);
     }
     if (!f->succeeded && !(has_rebooted && f->shuts_down)) {
         /* A command that a shutdown has interrupted is treated like a power cut: the next boot ends
@@ -308,7 +308,7 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
     if (m->reboots && !has_rebooted && !f->shuts_down) { /* the command may have taken long */
         m->has_run = m->is_resumed = true;
         m->has_handed_over = m->is_confirmed = false;
-        return enter(m, MAINTENANCE_EMPTYING, MAINTENANCE_LOOK);
+        return enter(m, MAINTENANCE_EMPTYING, MAINTENANCE_POLL);
     }
     if (m->reboots && !has_rebooted) {
         return MAINTENANCE_REBOOT;
@@ -319,7 +319,7 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
     if (has_rebooted || f->shuts_down) {
         return MAINTENANCE_LEAVE_TO_BOOT;
     }
-    return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_LOOK);
+    return enter(m, MAINTENANCE_RETURNING, MAINTENANCE_POLL);
 }
 
 /* Returns the next action that brings the member back after the work: check, undrain, wait, and
@@ -372,7 +372,7 @@ enum maintenance_act maintenance_next(struct maintenance *m, const struct mainte
 
 /* Returns true if the next action depends on the slow checks. They run again before the quorum is
  * confirmed, so that the result about the quorum is the newest fact. */
-bool maintenance_needs_close_look(struct maintenance m, const struct maintenance_facts *f)
+bool maintenance_needs_slow_checks(struct maintenance m, const struct maintenance_facts *f)
 {
     if (is_gone(&m, f)) {
         return true;

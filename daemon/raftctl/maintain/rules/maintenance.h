@@ -57,7 +57,7 @@ struct maintenance_facts {
 };
 
 enum maintenance_act {
-    MAINTENANCE_LOOK, /* poll again at once */
+    MAINTENANCE_POLL, /* poll again at once */
     /* Actions that wait */
     MAINTENANCE_AWAIT_RAFTD,
     MAINTENANCE_AWAIT_PERMIT,
@@ -119,7 +119,7 @@ struct maintenance {
 enum maintenance_act maintenance_next(struct maintenance *m, const struct maintenance_facts *f);
 /* Returns true if the next action depends on the facts that are slow to collect, such as the host's
  * checks. */
-bool maintenance_needs_close_look(struct maintenance m, const struct maintenance_facts *f);
+bool maintenance_needs_slow_checks(struct maintenance m, const struct maintenance_facts *f);
 /* Returns the set of all current obstacles, including those that --force overrides. */
 uint32_t maintenance_obstacles(const struct maintenance *m, const struct maintenance_facts *f);
 /* Returns true if this member has no permit and is not drained, so that a maintenance record on

@@ -30,7 +30,7 @@ enum removal_phase {
 
 enum removal_act {
     REMOVAL_GO_ON,       /* only between two phases, and never returned */
-    REMOVAL_LOOK,        /* poll the cluster's status */
+    REMOVAL_POLL,        /* poll the cluster's status */
     REMOVAL_CATCH_UP,    /* a linearizable read, and then a poll */
     REMOVAL_LIST,        /* list the locks */
     REMOVAL_ADD,         /* add the newcomer, and wait until it has the role of the member */

@@ -50,23 +50,23 @@ static void on_order(const struct turn *x)
     }
 }
 
-static void on_looked(const struct turn *x)
+static void on_polled(const struct turn *x)
 {
     struct unit_machine *a = x->a;
 
-    if (!a->is_looking) {
+    if (!a->is_polling) {
         return;
     }
     const struct slot *missing = x->in->has_failed ? NULL : unit_group_read(x->t, x->in->text);
-    a->is_looking = false;
+    a->is_polling = false;
     a->silence[0] = 0;
     if (!x->in->has_failed) {
-        a->look_ms[1] = a->look_ms[0];
-        a->look_ms[0] = x->now - a->asked_at;
+        a->poll_ms[1] = a->poll_ms[0];
+        a->poll_ms[0] = x->now - a->asked_at;
     }
-    (void)retry_later(&a->look, x->now,
-                      a->phase == UNIT_PHASE_STANDBY ? turn_pause_ms(a) : LOOK_MS_MIN,
-                      a->phase == UNIT_PHASE_STOPPING ? LOOK_MS : turn_pause_ms(a));
+    (void)retry_later(&a->start_poll, x->now,
+                      a->phase == UNIT_PHASE_STANDBY ? turn_pause_ms(a) : POLL_MS_MIN,
+                      a->phase == UNIT_PHASE_STOPPING ? POLL_MS : turn_pause_ms(a));
     if (missing) {
         STEP_PRINT(a->silence, "systemctl show says nothing about %s", missing->name);
     } else if (x->in->has_failed) {
@@ -113,7 +113,7 @@ static void on_sealed(const struct turn *x)
 static void on_timer(const struct turn *x)
 {
     if (x->now >= x->a->discovery.at + DISCOVERY_MS && x->a->phase != UNIT_PHASE_STOPPING &&
-        !x->a->is_looking) {
+        !x->a->is_polling) {
         discovery_restart(x, false);
     }
 }
@@ -122,16 +122,16 @@ static void on_timer(const struct turn *x)
 
 /* Returns the time of the next poll of systemd. Polls are rare while systemd starts or stops a
  * unit, because they would only slow it down. */
-static mono_ms look_at(const struct unit_machine *a)
+static mono_ms next_poll_at(const struct unit_machine *a)
 {
-    if (a->is_looking) {
+    if (a->is_polling) {
         return UINT64_MAX;
     }
     if (a->action > UNIT_ACTION_RELOAD) {
-        return mono_later(a->look.at, a->asked_at + turn_pause_ms(a));
+        return mono_later(a->start_poll.at, a->asked_at + turn_pause_ms(a));
     }
     const bool goes_on = !a->silence[0] && a->is_fresh && a->rounds < ROUNDS_MAX;
-    return goes_on && !unit_group_is_complete(&a->group) ? 0 : a->look.at;
+    return goes_on && !unit_group_is_complete(&a->group) ? 0 : a->start_poll.at;
 }
 
 /* Returns true if the next poll has to include this guarded unit. A query about a unit that is not
@@ -148,15 +148,15 @@ static bool matters(const struct unit_machine *a, const struct slot *s)
                               (!shows_in_its_group || may_be_skipped || hold_watches(&a->group, s)));
 }
 
-static void look(const struct turn *x)
+static void start_poll(const struct turn *x)
 {
-    if (x->now < look_at(x->a)) {
+    if (x->now < next_poll_at(x->a)) {
         return;
     }
     UNIT_GROUP_EACH (x->t, s) {
         s->is_asked = s->is_wanted || unit_group_is_named(x->t, s) || (s->is_guarded && matters(x->a, s));
     }
-    x->a->is_looking = true;
+    x->a->is_polling = true;
     x->a->asked_at = x->now;
     turn_do(x, UNIT_ACTION_POLL);
 }
@@ -165,7 +165,7 @@ void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_ev
                  struct unit_actions *out)
 {
     static void (*const takers[])(const struct turn *) = {
-        [UNIT_EVENT_TIMER] = on_timer,   [UNIT_EVENT_COMMAND] = on_order,     [UNIT_EVENT_POLLED] = on_looked,
+        [UNIT_EVENT_TIMER] = on_timer,   [UNIT_EVENT_COMMAND] = on_order,     [UNIT_EVENT_POLLED] = on_polled,
         [UNIT_EVENT_ACTED] = on_acted,   [UNIT_EVENT_RELOADED] = on_reloaded, [UNIT_EVENT_SEALED] = on_sealed,
         [UNIT_EVENT_PAUSED] = hold_pause};
     static void (*const works[])(const struct turn *) = {[UNIT_PHASE_STANDBY] = standby_work,
@@ -192,7 +192,7 @@ void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_ev
         works[phase](&x);
     }
     if (a->phase == phase || !out->count) {
-        look(&x);
+        start_poll(&x);
     }
     UNIT_GROUP_EACH (x.t, s) {
         s->had_processes = s->unit.has_processes;
@@ -202,9 +202,9 @@ void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_ev
 mono_ms unit_machine_due(const struct unit_machine *a, mono_ms now)
 {
     if (a->phase == UNIT_PHASE_STOPPING) {
-        return mono_earlier(look_at(a), stop_due(a, now));
+        return mono_earlier(next_poll_at(a), stop_due(a, now));
     }
-    return mono_earlier(look_at(a), a->phase == UNIT_PHASE_HOLDING ? now + TICK_MS : UINT64_MAX);
+    return mono_earlier(next_poll_at(a), a->phase == UNIT_PHASE_HOLDING ? now + TICK_MS : UINT64_MAX);
 }
 
 struct fitness unit_report_fitness(const struct unit_report *last, mono_ms now)

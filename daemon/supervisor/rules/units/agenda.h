@@ -119,13 +119,13 @@ struct unit_machine { /* read-only outside this directory */
     mono_ms began; /* when the phase began */
     struct unit_report last;
 
-    bool is_looking;
+    bool is_polling;
     bool is_fresh;             /* no unit got a command since the last successful poll began */
     bool has_read;             /* that poll has ended in the last step */
     bool has_news;             /* this is the first step that uses that poll's result */
     mono_ms asked_at, seen_at; /* when the current poll began, and the last successful one */
-    uint64_t look_ms[2];       /* durations of the last two successful polls */
-    struct retry look;
+    uint64_t poll_ms[2];       /* durations of the last two successful polls */
+    struct retry start_poll;
     uint32_t rounds;             /* consecutive polls that have found new units */
     char silence[UNIT_WHY_SIZE]; /* why the last poll failed; "" if it succeeded */
     enum unit_action action;

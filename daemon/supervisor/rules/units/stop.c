@@ -153,14 +153,14 @@ static bool stop_next(const struct turn *x)
 void stop_take(const struct turn *x, enum unit_action action)
 {
     if (action == UNIT_ACTION_STOP) {
-        const struct retry pace = x->a->look;
+        const struct retry pace = x->a->start_poll;
 
         UNIT_GROUP_EACH (x->t, s) {
             s->stop_sent_at = s->is_picked ? x->now : s->stop_sent_at;
             s->resists |= s->is_picked && x->in->has_failed && unit_is(&s->unit, ".mount");
         }
         turn_outdate(x);
-        x->a->look.last_ms = pace.last_ms;
+        x->a->start_poll.last_ms = pace.last_ms;
     } else {
         STEP_PRINT(x->a->stop.users, "%s", x->in->text);
     }

@@ -41,29 +41,29 @@ void turn_pick(const struct turn *x, const struct slot *only)
 
 uint64_t unit_poll_timeout_ms(const struct unit_machine *a)
 {
-    return max_u64(SILENCE_MS, 4 * a->look_ms[0]);
+    return max_u64(SILENCE_MS, 4 * a->poll_ms[0]);
 }
 
 /* Returns the time in ms between two routine polls, which grows if systemd answers slowly. systemd
  * answers queries before it runs jobs, so many unit managers could keep it from its work. */
 uint64_t turn_pause_ms(const struct unit_machine *a)
 {
-    const uint64_t usual_ms = min_u64(a->look_ms[0], a->look_ms[1]);
+    const uint64_t usual_ms = min_u64(a->poll_ms[0], a->poll_ms[1]);
 
-    return min_u64(max_u64(LOOK_MS, 20 * usual_ms), 10 * (uint64_t)LOOK_MS);
+    return min_u64(max_u64(POLL_MS, 20 * usual_ms), 10 * (uint64_t)POLL_MS);
 }
 
 void turn_hurry(const struct turn *x)
 {
     struct unit_machine *a = x->a;
 
-    a->look = (struct retry){.at = mono_earlier(a->look.at, a->asked_at + LOOK_MS_MIN)};
+    a->start_poll = (struct retry){.at = mono_earlier(a->start_poll.at, a->asked_at + POLL_MS_MIN)};
 }
 
 void turn_outdate(const struct turn *x)
 {
-    x->a->is_fresh = x->a->is_looking = x->a->has_news = false;
-    x->a->look = (struct retry){.at = x->now};
+    x->a->is_fresh = x->a->is_polling = x->a->has_news = false;
+    x->a->start_poll = (struct retry){.at = x->now};
     x->a->asked_at = x->now;
 }
 

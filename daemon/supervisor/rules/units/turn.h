@@ -6,8 +6,8 @@
 #include "supervisor/rules/units/agenda.h"
 
 enum {
-    LOOK_MS_MIN = 10, /* between two polls, just after a change */
-    LOOK_MS = 1000,
+    POLL_MS_MIN = 10, /* between two polls, just after a change */
+    POLL_MS = 1000,
     /* limit of consecutive polls for new units. A busy socket has new services at each */
     ROUNDS_MAX = 16,
     SWEEP_MS = 5,      /* between two kills */

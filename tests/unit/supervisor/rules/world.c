@@ -412,7 +412,7 @@ static uint32_t step(struct world *w, const struct unit_event *event)
         s->unit.has_processes = s->is_guarded && world_unit(w, s->unit.id)->has_processes;
     }
     unit_machine_step(&w->agenda, w->now, &seen, &chores);
-    w->looks &= w->agenda.is_looking;
+    w->looks &= w->agenda.is_polling;
     w->acts &= w->agenda.action != UNIT_ACTION_NONE;
     for (uint32_t i = 0; i < chores.count; i++) {
         do_chore(w, chores.items[i], &chores);

@@ -51,7 +51,7 @@ static enum installation_kind kind_for(const char *unit)
     team.named = team.count = 1;
     team.slots[0].is_guarded = true;
     (void)snprintf(team.slots[0].unit.id, UNIT_NAME_SIZE, "%s", unit);
-    return packages_look(&packages, &team).kind;
+    return packages_poll(&packages, &team).kind;
 }
 
 static int setup(void **state)

@@ -24,7 +24,7 @@ static enum maintenance_act step(struct world *w)
 {
     enum maintenance_act act = maintenance_next(&w->m, &w->f);
 
-    act = act == MAINTENANCE_LOOK ? maintenance_next(&w->m, &w->f) : act;
+    act = act == MAINTENANCE_POLL ? maintenance_next(&w->m, &w->f) : act;
     w->f.succeeded = true;
     if (act == MAINTENANCE_TAKE || act == MAINTENANCE_RETURN) {
         w->f.permit = act == MAINTENANCE_TAKE ? MAINTENANCE_OWN : MAINTENANCE_FREE;
@@ -143,7 +143,7 @@ static void m2_it_asks_again_between_the_command_and_the_reboot(void **state)
 
     (void)state;
     w.f.quorum = MAINTENANCE_NEEDED;
-    assert_int_equal(step(&w), MAINTENANCE_LOOK);
+    assert_int_equal(step(&w), MAINTENANCE_POLL);
     NEXT(&w, AWAIT_QUORUM);
     w.f.quorum = MAINTENANCE_SPARE;
     w.f.permit = MAINTENANCE_TAKEN;
@@ -411,7 +411,7 @@ static void m9_the_permit_stays_until_the_clients_are_back_and_the_checks_pass(v
 
     (void)state;
     NEXT(&w, UNDRAIN);
-    assert_true(maintenance_needs_close_look(w.m, &w.f));
+    assert_true(maintenance_needs_slow_checks(w.m, &w.f));
     w.f.lacks_clients = true;
     w.f.obstacles = obstacle_if(true, OBSTACLE_CHECK);
     NEXT(&w, AWAIT_CLIENTS);
@@ -427,14 +427,14 @@ static void m10_the_host_is_examined_before_and_after_the_drain(void **state)
     for (enum obstacle o = OBSTACLE_BUSY; o <= OBSTACLE_CHECK; o++) {
         struct world w = drained((struct maintenance){0});
 
-        assert_true(maintenance_needs_close_look(w.m, &w.f));
+        assert_true(maintenance_needs_slow_checks(w.m, &w.f));
         w.f.obstacles = obstacle_if(true, o);
         expect_retreat(&w);
         NEXT(&w, AWAIT_HOST);
         w.f.obstacles = 0;
-        assert_true(maintenance_needs_close_look(w.m, &w.f));
+        assert_true(maintenance_needs_slow_checks(w.m, &w.f));
         w.f.permit = MAINTENANCE_TAKEN;
-        assert_false(maintenance_needs_close_look(w.m, &w.f));
+        assert_false(maintenance_needs_slow_checks(w.m, &w.f));
     }
 }
 

@@ -14,7 +14,7 @@
 #define NAME(name) [REMOVAL_##name] = #name
 
 static const char *const act_names[REMOVAL_ACTS] = {
-    NAME(LOOK),         NAME(CATCH_UP),        NAME(LIST),
+    NAME(POLL),         NAME(CATCH_UP),        NAME(LIST),
     NAME(ADD),          NAME(CHECK_LOCKS),          NAME(PROBE),
     NAME(MOVE),         NAME(UNDRAIN),         NAME(ORDER),
     NAME(CLEAR_LINES),  NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
