@@ -18,7 +18,7 @@ enum { READ_SIZE = 64 * 1024, BACKLOG_RETRY_MS = 10 };
 
 struct client {
     int fd;
-    int reader_fd; /* a pipe that is watched for its reader, see client_mind_reader(); -1: none */
+    int reader_fd; /* a pipe that is watched for its reader, see client_watch_output_pipe(); -1: none */
     uint64_t next_id;
     struct buf in, out;
     char socket[sizeof(((struct sockaddr_un *)0)->sun_path)];
@@ -151,7 +151,7 @@ int client_fd(const struct client *c)
     return c ? c->fd : -1;
 }
 
-void client_mind_reader(struct client *c, int fd)
+void client_watch_output_pipe(struct client *c, int fd)
 {
     c->reader_fd = fd;
 }

@@ -50,7 +50,7 @@ json_t *client_json(const struct admin_reply *reply);
 
 /* Makes client_receive() return -EPIPE as soon as the reader of the output pipe `fd` closes it.
  * Otherwise a command that rarely prints would notice that only at its next line. */
-void client_mind_reader(struct client *c, int fd);
+void client_watch_output_pipe(struct client *c, int fd);
 
 /* Returns the connection's descriptor for poll(), or -1 if `c` is NULL. Replies may also be
  * buffered, so call client_receive() until it returns -RD_ETIMEOUT before you poll. */

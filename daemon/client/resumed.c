@@ -36,7 +36,7 @@ static int watch_once(struct resumed *w, struct ctl_error *e)
     if (code) {
         return code;
     }
-    client_mind_reader(ctl->client, STDOUT_FILENO);
+    client_watch_output_pipe(ctl->client, STDOUT_FILENO);
     code = client_send(ctl->client, &w->request, deadline, e);
     while (code == 0 && (code = client_receive(ctl->client, deadline, &reply, e)) == 0) {
         code = take_reply(w, &reply, e);

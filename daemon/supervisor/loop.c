@@ -220,7 +220,7 @@ static void apply_reload(struct loop *l)
     }
 }
 
-static void mind_file(struct loop *l)
+static void handle_reload(struct loop *l)
 {
     const enum reload_order order =
         l->plan.reload ? reload_turn(l->plan.reload, &l->context) : RELOAD_NOTHING;
@@ -252,7 +252,7 @@ static void take_turn(struct loop *l)
     if (event.signal) {
         dispatch_event(l, &event);
     }
-    mind_file(l);
+    handle_reload(l);
     poll_fitness(l);
     turn_resources(l);
     uplink_report_wait(&l->link);

@@ -275,7 +275,7 @@ static void start_reader(struct reload *r, const struct resource_context *c)
 
 /* Accepts the next reload client, one at a time, and asks the reader for the file. If a client has
  * left, it has reported a failure, so its reload is dropped. */
-static void mind_client(struct reload *r)
+static void accept_client(struct reload *r)
 {
     if (r->client >= 0 && poll(&(struct pollfd){.fd = r->client}, 1, 0) > 0) {
         (void)close(r->client);
@@ -313,7 +313,7 @@ enum reload_order reload_turn(struct reload *r, const struct resource_context *c
     if (r->starts_again) {
         return order;
     }
-    mind_client(r);
+    accept_client(r);
     if (!r->reader.pid && mono_now_ms() >= r->reader_at) {
         start_reader(r, c);
     }

@@ -62,7 +62,7 @@ static void add_differing(struct lock_hosts *h, struct lock_differing differing)
 
 /* Returns true if this standby will ask for the lock as the preferred host, and get it. raftctl
  * does not ask while its check fails, or after the check has failed there with the lock
- * (mind_preference()). */
+ * (request_lock_if_preferred()). */
 static bool takes_over(const struct note *n, uint32_t obstacles, const struct note *of_holder)
 {
     return (n->flags & (NOTE_PREFERRED | CANDIDATE_UNCONFIRMED | NOTE_TRIED)) == NOTE_PREFERRED &&

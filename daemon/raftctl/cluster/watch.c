@@ -49,7 +49,7 @@ int watch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     code = code ? code : client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
     code = code ? code : lock_state_watch(ctl, inv->text[OPT_LOCK], true, &id, e);
     if (code == 0) {
-        client_mind_reader(ctl->client, STDOUT_FILENO);
+        client_watch_output_pipe(ctl->client, STDOUT_FILENO);
     }
     while (code == 0 && (code = client_receive(ctl->client, deadline, &reply, e)) == 0) {
         if (reply.code) {

@@ -154,7 +154,7 @@ static enum deadline_verdict take_move(const struct step *x)
 
 /* Sends the lock's new value to raftd if a reload has changed it. This request is separate from the
  * renewals, because a cluster with full disks renews leases, but refuses writes. */
-static void mind_value(const struct step *x)
+static void send_new_value(const struct step *x)
 {
     struct query q = next_question(x);
 
@@ -250,7 +250,7 @@ static enum deadline_verdict take_claim(const struct step *x)
     }
     STEP_PRINT(x->s->where, "%s", a->where);
     standing_take_answer(x);
-    mind_value(x);
+    send_new_value(x);
     return verdict;
 }
 

@@ -76,7 +76,7 @@ void standing_open_trial(const struct step *x)
 
 /* Gives this host another turn as a holder when its check recovers. A host that --ready has kept
  * out of the queue also gets one, because it has to leave again if the check fails. */
-static void mind_recovery(const struct step *x)
+static void reopen_trial_on_recovery(const struct step *x)
 {
     struct supervisor *s = x->s;
 
@@ -131,7 +131,7 @@ struct fitness standing_take_fitness(const struct step *x)
 
     record_check_result(x);
     take_leadership(x);
-    mind_recovery(x);
+    reopen_trial_on_recovery(x);
     take_leftover(x);
     take_consultation(x);
     s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
@@ -199,7 +199,7 @@ static void follow_leader(const struct step *x)
 
 /* Requests the lock if this member is the preferred one and has been fit for long enough. The
  * request is repeated after the same time, because raftd may refuse. */
-static void mind_preference(const struct step *x)
+static void request_lock_if_preferred(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
     const uint64_t wait_ms = x->s->settings.prefer_ms << min_u64(a->failures, PREFER_DOUBLINGS_MAX);
@@ -249,7 +249,7 @@ void standing_take_answer(const struct step *x)
     if (x->s->settings.follows_leader) {
         follow_leader(x);
     } else {
-        mind_preference(x);
+        request_lock_if_preferred(x);
     }
 }
 

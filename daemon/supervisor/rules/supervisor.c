@@ -230,7 +230,7 @@ static mono_ms wait_ends_at(const struct supervisor *s)
     return s->settings.wait_ms == UINT64_MAX ? UINT64_MAX : s->began + s->settings.wait_ms;
 }
 
-static void mind_wait(const struct step *x)
+static void check_wait_timeout(const struct step *x)
 {
     const struct supervisor *s = x->s;
     const bool has_tried =
@@ -250,7 +250,7 @@ static void mind_wait(const struct step *x)
 static void on_timer(const struct step *x)
 {
     if (x->s->phase <= PHASE_WAITING) {
-        mind_wait(x);
+        check_wait_timeout(x);
     } else if (!is_stopped(x->s) && x->now >= deadline_term_at(&x->t->deadline)) {
         lose(x, NULL);
     }
@@ -299,7 +299,7 @@ static void take_verdict(const struct step *x, enum deadline_verdict verdict, bo
     }
 }
 
-static void mind_standing(const struct step *x)
+static void stop_if_drained_or_unfit(const struct step *x)
 {
     const struct supervisor *s = x->s;
 
@@ -318,7 +318,7 @@ static void mind_standing(const struct step *x)
 
 /* Decides after a failed check, once raftd has answered, whether the holder gives up the lock or
  * keeps it as the last resort. */
-static void mind_failure(const struct step *x)
+static void decide_after_failed_check(const struct step *x)
 {
     if (x->t->failure != FAILURE_IS_SENT || x->in->answer.to != QUERY_HOLD_LOCK ||
         is_stopped(x->s)) {
@@ -344,7 +344,7 @@ static void start_anew(const struct step *x)
 
 /* Applies the start or end of `raftctl pause` to a holder. A holder that is stopping finishes its
  * stop. The change is reported to raftd at once, because the command waits for it. */
-static void mind_pause(const struct step *x)
+static void apply_pause(const struct step *x)
 {
     const struct supervisor *s = x->s;
     struct tenure *t = x->t;
@@ -384,9 +384,9 @@ static void on_answer(const struct step *x)
         s->retry.last_ms = 0;
     }
     take_verdict(x, verdict, before.fence && x->t->deadline.ends_at < before.ends_at);
-    mind_standing(x);
-    mind_pause(x);
-    mind_failure(x);
+    stop_if_drained_or_unfit(x);
+    apply_pause(x);
+    decide_after_failed_check(x);
 }
 
 /* ---- Events of resources ---- */

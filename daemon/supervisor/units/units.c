@@ -216,7 +216,7 @@ static void take_news_of_stop(struct units *u, const struct unit_report *report)
 
 /* Kills the units from raftctl if their guardian has died or the deadline has passed, since the
  * guardian may be frozen. */
-static void mind_guardian(struct units *u, const struct resource_context *c)
+static void check_guardian(struct units *u, const struct resource_context *c)
 {
     struct guard_report none;
     const bool is_dead = u->guard.pid && guard_next(&u->guard, &none) < 0;
@@ -257,7 +257,7 @@ static void turn(struct resource *r, struct resource_context *c)
     struct unit_report report;
     int code = 0;
 
-    mind_guardian(u, c);
+    check_guardian(u, c);
     while (!r->has_report && (is_stopped || last_order(u) == UNIT_COMMAND_START) &&
            (code = next_report(u, c, &report)) > 0) {
         if (last_order(u) == UNIT_COMMAND_START) {

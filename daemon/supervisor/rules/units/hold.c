@@ -207,7 +207,7 @@ static bool start_next(const struct turn *x)
     return !a->action;
 }
 
-static void mind_start_time(const struct turn *x)
+static void check_start_timeout(const struct turn *x)
 {
     const struct unit_machine *a = x->a;
     const uint64_t limit_ms = a->settings.start_ms;
@@ -362,7 +362,7 @@ void hold_work(const struct turn *x)
         judge_failed_start(x);
     }
     if (!a->hold.has_failed) {
-        mind_start_time(x);
+        check_start_timeout(x);
     }
     if (a->hold.has_failed) {
         return;

@@ -199,7 +199,7 @@ static void report_stuck(const struct turn *x, const struct unit *u)
     report_progress(x, UNIT_REPORT_STUCK, why, "");
 }
 
-static void mind_users(const struct turn *x, const struct slot *mount)
+static void handle_busy_mount(const struct turn *x, const struct slot *mount)
 {
     struct unit_stop_state *p = &x->a->stop;
 
@@ -275,7 +275,7 @@ static void judge(const struct turn *x)
         report_stuck(x, &left->unit);
     }
     if (unit_is(&left->unit, ".mount") && left->stop_sent_at) {
-        mind_users(x, left);
+        handle_busy_mount(x, left);
     }
 }
 
