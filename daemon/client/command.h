@@ -78,7 +78,7 @@ struct command {
     call_fn *call_prefix; /* replaces `call` with --prefix */
     /* Returns the exit status, or a negative code, for a well-formed answer. If this is NULL, the
      * exit status is 0. */
-    int (*judge)(const json_t *answer, struct ctl_error *e);
+    int (*exit_status)(const json_t *answer, struct ctl_error *e);
     /* Adds notes on stderr after the answer was printed. Not called in a batch. May be NULL. */
     void (*advise)(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
     run_fn *run;       /* NULL for a plain command */

@@ -113,7 +113,7 @@ void raftd_cert_poll_run(struct cert_poll *l)
         compare_files(l);
     }
     l->stamp = l->differs ? 0 : stamp;
-    if (stamp && l->differs && certificate_judge(&l->facts).wants_successor) {
+    if (stamp && l->differs && certificate_evaluate(&l->facts).wants_successor) {
         l->next = load_successor(l, l->loaded);
         l->next_api = l->next && l->loaded_api ? load_successor(l, l->loaded_api) : NULL;
     }
@@ -138,10 +138,10 @@ static void put_end(const char *what, int64_t until, int64_t now, struct buf *ou
                show_date(until).text);
 }
 
-static void judge_expiry(struct server *s)
+static void report_expiry(struct server *s)
 {
     const struct certificate_facts f = facts_of(s);
-    const struct certificate_verdict v = certificate_judge(&f);
+    const struct certificate_verdict v = certificate_evaluate(&f);
     struct buf own = BUF_INIT, authority = BUF_INIT;
 
     if (v.is_last_day && f.last_authority.until <= f.own.until) {
@@ -166,7 +166,7 @@ void raftd_cert_watch_turn(struct server *s)
 {
     if (s->now >= raftd_certs_due(s)) {
         raftd_certs_update_hello(s);
-        judge_expiry(s);
+        report_expiry(s);
     }
 }
 
@@ -241,7 +241,7 @@ void raftd_cert_poll_take(struct server *s, struct cert_poll *l)
         take_comparison(s, l);
     }
     raftd_certs_update_hello(s);
-    judge_expiry(s);
+    report_expiry(s);
 }
 
 void raftd_cert_poll_free(struct cert_poll *l)

@@ -176,7 +176,7 @@ void raftd_reload_read(struct raftd_read *read)
 
 /* Decides whether the reload can be applied. Returns 0 with the new certificates in `*certs`, or
  * -RD_ECONFIG with the errors in `said`. */
-static int judge(struct server *s, struct raftd_read *read, struct buf *said,
+static int validate_reload(struct server *s, struct raftd_read *read, struct buf *said,
                  struct tls_context **certs)
 {
     const bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
@@ -198,7 +198,7 @@ int raftd_reload(struct server *s, struct raftd_read *read, struct buf *said)
     struct tls_context *certs = NULL;
 
     raftd_config_warn(&read->warnings);
-    const int code = judge(s, read, said, &certs);
+    const int code = validate_reload(s, read, said, &certs);
     if (code) {
         tls_context_unref(certs);
         said->size -= said->size > 0 && said->data[said->size - 1] == '\n';

@@ -99,7 +99,7 @@ static int read_file(struct store_journal *j, const struct store_dir *dir, uint8
     return rc;
 }
 
-static int judge(const struct store_journal *j, const uint8_t *bytes, size_t size, bool is_needed,
+static int verify_journal(const struct store_journal *j, const uint8_t *bytes, size_t size, bool is_needed,
                  struct store_replay *r)
 {
     bool has_size = size == bytes_of(r->position.pages);
@@ -128,7 +128,7 @@ int store_journal_read(const struct store_dir *dir, const struct store_identity 
     int rc = bytes ? read_file(&j, dir, bytes, &size) : ENOMEM;
     int code = rc > 0 ? store_fault_report("the journal cannot be read", path_of(&j), rc) : rc;
     if (code == 0) {
-        code = judge(&j, bytes, size, identity->format == STORE_FORMAT_JOURNAL, r);
+        code = verify_journal(&j, bytes, size, identity->format == STORE_FORMAT_JOURNAL, r);
     }
     unmap_memory(bytes);
     store_journal_done(&j);

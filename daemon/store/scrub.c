@@ -155,7 +155,7 @@ static bool is_read_error(int error)
 
 /* Evaluates the result of reading a part, where `why` is NULL or the reason for a failure. Returns
  * true if the part was the last of its file, or `out` has a final finding. */
-static bool judge_part(struct store_scrub *s, const char *why, struct store_finding *out)
+static bool evaluate_part(struct store_scrub *s, const char *why, struct store_finding *out)
 {
     const char *name = FILE_NAMES[s->file];
     const enum store_verdict damaged =
@@ -193,7 +193,7 @@ static bool step_in_log(struct store_scrub *s, struct store_finding *out)
     memcpy(&passed, before.key, before.key_size);
     resume_walk(s, passed);
     s->suspect = (struct store_bad_entry){0};
-    const bool is_over = judge_part(s, read_part(s, &s->files->log), out);
+    const bool is_over = evaluate_part(s, read_part(s, &s->files->log), out);
     if (is_over && out->verdict) {
         return true;
     }
@@ -208,7 +208,7 @@ static bool step_in_log(struct store_scrub *s, struct store_finding *out)
 
 /* Reports a damaged log entry in `out`, unless the state on disk can replace it. Call this after
  * the state has been scrubbed. If the state could not be read, the next scrub decides. */
-static void judge_bad_entry(struct store_scrub *s, struct store_finding *out)
+static void evaluate_bad_entry(struct store_scrub *s, struct store_finding *out)
 {
     const struct raft_point *applied = out->verdict == STORE_SOUND ? &s->mark.at : NULL;
 
@@ -250,7 +250,7 @@ static bool step_in_state(struct store_scrub *s, struct store_finding *out)
     if (!s->tally.audit || s->tally.is_void) {
         begin_count(s);
     }
-    if (!judge_part(s, read_part(s, &s->files->state), out)) {
+    if (!evaluate_part(s, read_part(s, &s->files->state), out)) {
         return false;
     }
     if (!out->verdict && !rows_match(s)) {
@@ -285,7 +285,7 @@ static bool step_in_journal(struct store_scrub *s, struct store_finding *out)
     if (fd >= 0) {
         fd_close(fd);
     }
-    return judge_part(s, NULL, out);
+    return evaluate_part(s, NULL, out);
 }
 
 /* ---- The whole scrub ---- */
@@ -312,7 +312,7 @@ static bool step(struct store_scrub *s, struct store_finding *out)
     const bool is_over = step_in_state(s, out);
     (void)pthread_mutex_unlock(&s->rows->turns);
     if (is_over && s->bad.index) {
-        judge_bad_entry(s, out);
+        evaluate_bad_entry(s, out);
     }
     return is_over;
 }

@@ -284,7 +284,7 @@ static void follow_consultation(struct check *c, struct resource_context *contex
 
 /* Returns whether this standby is fit according to its check or --ready. After a reload, the last
  * result counts until the new checker has one. */
-static struct fitness judge(struct resource *r, struct resource_context *context)
+static struct fitness evaluate_fitness(struct resource *r, struct resource_context *context)
 {
     struct check *c = r->self;
 
@@ -392,7 +392,7 @@ int check_open(struct check *c, enum checker_mode mode, const struct invocation 
 {
     static const struct resource_kind of_holder = {
         .start = start, .turn = turn, .pause = follow_pause, .stop = stop, .reload = reload};
-    static const struct resource_kind of_standby = {.judge = judge,
+    static const struct resource_kind of_standby = {.evaluate_fitness = evaluate_fitness,
                                                     .start = start_standby,
                                                     .turn = turn_standby,
                                                     .stop = stop,

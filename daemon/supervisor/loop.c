@@ -160,10 +160,10 @@ static void poll_fitness(struct loop *l)
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         struct resource *r = l->plan.resources[i];
 
-        if (!r->kind->judge) {
+        if (!r->kind->evaluate_fitness) {
             continue;
         }
-        const struct fitness fitness = r->kind->judge(r, &l->context);
+        const struct fitness fitness = r->kind->evaluate_fitness(r, &l->context);
         if (fitness.verdict > event->fitness.verdict) {
             event->fitness = fitness;
         }

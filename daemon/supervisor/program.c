@@ -118,7 +118,7 @@ static int not_run(const char *name, int error, struct ctl_error *e)
     return e->code;
 }
 
-static int judge(const struct job *j, const char *name, struct ctl_error *e)
+static int error_of_job(const struct job *j, const char *name, struct ctl_error *e)
 {
     if (j->failure) {
         return ctl_fail(e, -RD_EINVALID, "the guardian of %s cannot work: %s", name,
@@ -199,7 +199,7 @@ static void report_end(struct resource *r, const struct resource_context *c)
     const struct cause cause =
         cause_of(&c->job, ending_of(c), supervisor_program_name(c->supervisor));
 
-    r->error.code = judge(&c->job, supervisor_program_name(c->supervisor), &r->error);
+    r->error.code = error_of_job(&c->job, supervisor_program_name(c->supervisor), &r->error);
     r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;
     resource_report_error(r, EVENT_DOWN)->ending = ending_of(c);
     resource_report_cause(r, &cause);

@@ -68,7 +68,7 @@ static struct fitness refuse(struct resource *resource, struct resource_context 
 void reload_open(struct reload *r, struct service *service, struct invocation *inv,
                  const struct reload_owner *owner)
 {
-    static const struct resource_kind never_fit = {.judge = refuse};
+    static const struct resource_kind never_fit = {.evaluate_fitness = refuse};
 
     r->service = service;
     r->inv = inv;

@@ -142,12 +142,12 @@ static enum attach_verdict advance(struct route *r, const struct resource_contex
     r->resource.fds[0] = r->runner.pid ? r->runner.socket : -1;
     r->resource.due =
         mono_earlier(attach_due(&r->attach), r->attach.call ? r->overdue_at : UINT64_MAX);
-    return attach_judge(&r->attach, mono_now_ms());
+    return attach_evaluate(&r->attach, mono_now_ms());
 }
 
 /* ---- On a standby ---- */
 
-static struct fitness judge(struct resource *resource, struct resource_context *c)
+static struct fitness evaluate_fitness(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
     const enum attach_verdict verdict = advance(r, c);
@@ -326,7 +326,7 @@ int route_check_options(const struct invocation *inv, struct ctl_error *e)
 
 void route_open(struct route *r, const struct invocation *inv)
 {
-    static const struct resource_kind kind = {.judge = judge,
+    static const struct resource_kind kind = {.evaluate_fitness = evaluate_fitness,
                                               .start = start,
                                               .turn = turn,
                                               .renew = renew,

@@ -225,7 +225,7 @@ enum ending program_ending(const struct program *p)
 static bool judge_check(struct program *p, struct supervisor_event *out)
 {
     const bool had_passed = p->plan.has_passed;
-    const bool has_failed = check_plan_judge(&p->plan, p->check_passes) == CHECK_FAILED &&
+    const bool has_failed = check_plan_record_result(&p->plan, p->check_passes) == CHECK_FAILED &&
                             p->plan.failures == p->plan.rules.failures;
 
     if (p->check_passes) {

@@ -28,7 +28,7 @@ struct certificate_verdict {
     bool wants_successor; /* raftd should search for a new certificate to load by itself */
 };
 
-struct certificate_verdict certificate_judge(const struct certificate_facts *f);
+struct certificate_verdict certificate_evaluate(const struct certificate_facts *f);
 
 /* a new certificate that has its key and is valid under the loaded CAs */
 struct certificate_successor {

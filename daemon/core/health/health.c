@@ -459,7 +459,7 @@ static bool is_degraded_itself(const struct problem_list *list)
     return false;
 }
 
-static struct health judge_led(const struct health_facts *f, const struct problem_list *list,
+static struct health evaluate_with_leader(const struct health_facts *f, const struct problem_list *list,
                                struct buf *line)
 {
     struct health h = {.status = HEALTH_HEALTHY};
@@ -491,7 +491,7 @@ static struct health judge_led(const struct health_facts *f, const struct proble
     return h;
 }
 
-struct health health_judge(const struct health_facts *f, const struct problem_list *list,
+struct health health_evaluate(const struct health_facts *f, const struct problem_list *list,
                            struct buf *line)
 {
     static const char *const words[PROBLEM_CODE_COUNT] = {[PROBLEM_NO_QUORUM] = "NO QUORUM",
@@ -503,7 +503,7 @@ struct health health_judge(const struct health_facts *f, const struct problem_li
                            has_quorum(f) || f->is_cut_off ? HEALTH_NO_LEADER : HEALTH_NO_QUORUM};
 
     if (headline == PROBLEM_CODE_COUNT) {
-        return judge_led(f, list, line);
+        return evaluate_with_leader(f, list, line);
     }
     if (headline == PROBLEM_NOT_MEMBER) {
         put_outside(f, line);

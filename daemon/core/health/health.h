@@ -84,7 +84,7 @@ void health_find(const struct health_facts *f, struct problem_list *list);
 /* Returns the overall health of the cluster, and appends a summary without a newline, such as
  * "healthy: 3 voters, tolerates 1 failure". `list` must have the problems from health_find(), and
  * may have others. */
-struct health health_judge(const struct health_facts *f, const struct problem_list *list,
+struct health health_evaluate(const struct health_facts *f, const struct problem_list *list,
                            struct buf *line);
 
 #endif

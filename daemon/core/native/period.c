@@ -58,7 +58,7 @@ static bool is_other_clock(const struct run_times *last, uint64_t every_ms, uint
             is_far_after(fired, last->fired, every_ms));
 }
 
-static enum period_verdict judge_by_age(const struct run_times *last, uint64_t every_ms,
+static enum period_verdict evaluate_by_age(const struct run_times *last, uint64_t every_ms,
                                         uint64_t fired, struct run_times *next)
 {
     const bool is_ahead = fired > last->fired;
@@ -78,7 +78,7 @@ static enum period_verdict judge_by_age(const struct run_times *last, uint64_t e
     return PERIOD_OTHER_CLOCK;
 }
 
-static enum period_verdict judge_by_period(const struct run_times *last, uint64_t every_ms,
+static enum period_verdict evaluate_by_period(const struct run_times *last, uint64_t every_ms,
                                            uint64_t fired, struct run_times *next)
 {
     const uint64_t slack = slack_of(every_ms), end = period_end(every_ms, last->counts_at);
@@ -102,13 +102,13 @@ bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fi
            !is_far_after(last->fired, fired, every_ms);
 }
 
-enum period_verdict period_judge(const struct run_times *last, uint64_t every_ms, uint64_t fired,
+enum period_verdict period_evaluate(const struct run_times *last, uint64_t every_ms, uint64_t fired,
                                  struct run_times *next)
 {
     *next = (struct run_times){.fired = fired, .counts_at = fired};
     if (!last) {
         return PERIOD_DUE;
     }
-    return is_other_clock(last, every_ms, fired) ? judge_by_age(last, every_ms, fired, next)
-                                                 : judge_by_period(last, every_ms, fired, next);
+    return is_other_clock(last, every_ms, fired) ? evaluate_by_age(last, every_ms, fired, next)
+                                                 : evaluate_by_period(last, every_ms, fired, next);
 }

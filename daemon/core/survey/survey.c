@@ -37,7 +37,7 @@ static void add_sentences(const struct scan_context *l, struct sentences *s, str
     facts->services = buf_str(&s->services);
 }
 
-static void judge(const struct scan_context *l, struct buf *line)
+static void find_all_problems(const struct scan_context *l, struct buf *line)
 {
     struct health_member members[RAFT_MEMBERS_MAX];
     struct sentences sentences = {0};
@@ -51,7 +51,7 @@ static void judge(const struct scan_context *l, struct buf *line)
     }
     quorum_loss_find(l);
     problem_list_advise_by_cause(l->list);
-    l->out->verdict = health_judge(&facts, l->list, line);
+    l->out->verdict = health_evaluate(&facts, l->list, line);
     l->out->verdict.has_starting_service = services_any_starts(l);
     buf_done(&sentences.reason);
     buf_done(&sentences.quota);
@@ -100,7 +100,7 @@ void problem_scan_run(struct problem_scan *scan, struct node *node, const struct
     services_begin_scan(&l);
     planned_begin_scan(&l);
     quorum_loss_begin_scan(&l);
-    judge(&l, line);
+    find_all_problems(&l, line);
     start_times_end_scan(l.list->start_times, !l.list->is_partial);
     services_end_scan(&l);
 }

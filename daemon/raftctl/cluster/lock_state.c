@@ -69,7 +69,7 @@ void lock_state_put(const json_t *answer, struct buf *out)
     buf_put_str(out, answer_says(answer, "down") ? ", down" : "");
 }
 
-int lock_state_judge(const json_t *answer, struct ctl_error *e)
+int lock_state_require_holder(const json_t *answer, struct ctl_error *e)
 {
     if (answer_number(answer, "fence", 0)) {
         return 0;

@@ -23,6 +23,6 @@ bool lock_state_is_held(const json_t *answer);
 void lock_state_put(const json_t *answer, struct buf *out);
 /* Returns 0 if the answer shows a holder of the lock, and otherwise a negative code with `e` filled
  * in. */
-int lock_state_judge(const json_t *answer, struct ctl_error *e);
+int lock_state_require_holder(const json_t *answer, struct ctl_error *e);
 
 #endif

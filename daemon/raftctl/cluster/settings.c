@@ -85,7 +85,7 @@ static void find_access_key(void *pending_keys, const struct config_option_info 
 /* Returns the exit status of `reload`: 1 if a changed setting that restricts access needs a
  * restart. `systemctl reload` shows only the exit status, so a port would otherwise stay open
  * unnoticed. */
-int judge_reload(const json_t *answer, struct ctl_error *e)
+int exit_status_of_reload(const json_t *answer, struct ctl_error *e)
 {
     struct pending_keys pending = {json_object_get(answer, "needs_restart"), false};
 

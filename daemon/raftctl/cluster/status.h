@@ -7,8 +7,8 @@
 #include "client/terminal.h"
 
 render_fn render_status, render_members, render_leader, render_is_leader;
-int judge_leader(const json_t *answer, struct ctl_error *e);
-int judge_is_leader(const json_t *answer, struct ctl_error *e);
+int exit_status_of_leader(const json_t *answer, struct ctl_error *e);
+int exit_status_of_is_leader(const json_t *answer, struct ctl_error *e);
 
 /* Appends one line of the output of `watch`, with its newline. */
 void render_watch(const json_t *answer, struct buf *out);

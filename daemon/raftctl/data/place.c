@@ -293,10 +293,10 @@ int place_write(const char *path, const struct place_content *content, struct ct
     const bool is_swapped =
         source && (!p.exists || p.st.st_dev != source->st_dev || p.st.st_ino != source->st_ino);
     int error = is_swapped ? ESTALE : write_draft(&p, draft, content);
-    if (!error && content->judge) {
+    if (!error && content->verify) {
         char whole[sizeof p.dir_path + sizeof draft];
         (void)snprintf(whole, sizeof whole, "%s%s", p.dir_path, draft);
-        code = content->judge(content->arg, whole, e);
+        code = content->verify(content->arg, whole, e);
     }
     if (!error && !code) {
         error = move(p.dir, draft, p.name, content->is_new);

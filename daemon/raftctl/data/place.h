@@ -45,7 +45,7 @@ int place_read(const char *path, struct ctl_error *e);
 
 /* A callback that checks the complete new file at the path `draft` before it replaces the old
  * file. */
-typedef int place_judge(const void *arg, const char *draft, struct ctl_error *e);
+typedef int place_verify_fn(const void *arg, const char *draft, struct ctl_error *e);
 
 struct place_content {
     const struct buf *bytes;
@@ -55,7 +55,7 @@ struct place_content {
     /* The status of the old file, if the bytes were read from it. That file must still be in place,
      * or the bytes could get the permissions of another file. */
     const struct stat *source;
-    place_judge *judge; /* may be NULL */
+    place_verify_fn *verify; /* may be NULL */
     const void *arg;
 };
 

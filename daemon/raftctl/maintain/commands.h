@@ -6,7 +6,7 @@
 
 /* drain_commands.c */
 call_fn drain_member, undrain_member;
-int judge_drain(const json_t *answer, struct ctl_error *e);
+int drain_exit_status(const json_t *answer, struct ctl_error *e);
 render_fn render_drain, render_undrain;
 
 /* take_out.c. take_out_remove() also runs `replace-server` */

@@ -143,7 +143,7 @@ static int fail_unanswered(const struct inquiry *q, struct ctl_error *e)
     return e->code;
 }
 
-static int judge(const struct inquiry *q, struct ctl_error *e)
+static int evaluate_replies(const struct inquiry *q, struct ctl_error *e)
 {
     const struct invitation *in = q->in;
 
@@ -260,5 +260,5 @@ int inquiry_ask(const struct ctl *ctl, const struct invitation *in, struct ctl_e
     ask(ctl, &q, tls);
     (void)sigaction(SIGPIPE, &before, NULL);
     tls_context_unref(tls);
-    return judge(&q, e);
+    return evaluate_replies(&q, e);
 }

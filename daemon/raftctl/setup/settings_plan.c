@@ -147,7 +147,7 @@ static void count_cb(void *arg, const struct config_option_info *info)
     ++*(unsigned *)arg;
 }
 
-static int judge(const void *arg, const char *draft, struct ctl_error *e)
+static int verify_draft(const void *arg, const char *draft, struct ctl_error *e)
 {
     const struct settings_plan *p = arg;
     struct config *loaded = mem_zalloc(sizeof *loaded);
@@ -174,7 +174,7 @@ int plan_write(struct settings_plan *p, struct ctl_error *e)
     const struct place_content content = {.bytes = &p->after,
                                           .rights = {geteuid(), getegid(), 0644},
                                           .keeps_rights = true,
-                                          .judge = judge,
+                                          .verify = verify_draft,
                                           .arg = p};
 
     return p->written.size ? place_write(p->path, &content, e) : 0;

@@ -68,7 +68,7 @@ static bool has_own_places(const struct address *a)
            (!p || p->link.index != a->link.index || !cidr_contains(&p->cidr, &a->cidr));
 }
 
-static struct fitness judge(struct resource *r, struct resource_context *c)
+static struct fitness evaluate_fitness(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
     const bool fails = find(a, &r->error) ||
@@ -433,7 +433,7 @@ int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t
                    struct ctl_error *e)
 {
     static const struct resource_kind kind = {
-        .judge = judge, .start = start, .turn = turn, .renew = renew, .stop = stop};
+        .evaluate_fitness = evaluate_fitness, .start = start, .turn = turn, .renew = renew, .stop = stop};
 
     if (!inv->addresses.count) {
         return 0;

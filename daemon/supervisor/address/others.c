@@ -119,7 +119,7 @@ static void report_taken(struct addresses *all, const struct address *a)
     vacancy_shun(&all->vacancy, mono_now_ms());
 }
 
-static struct fitness judge(struct resource *r, struct resource_context *c)
+static struct fitness evaluate_fitness(struct resource *r, struct resource_context *c)
 {
     struct addresses *all = r->self;
     const uint64_t now = mono_now_ms();
@@ -227,4 +227,4 @@ static void stop(struct resource *r, struct resource_context *c)
 }
 
 const struct resource_kind others_probe = {
-    .judge = judge, .start = start, .turn = turn, .stop = stop};
+    .evaluate_fitness = evaluate_fitness, .start = start, .turn = turn, .stop = stop};

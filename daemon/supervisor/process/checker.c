@@ -267,7 +267,7 @@ static void check_holder(struct checker *c)
         }
         c->has_message = false;
         const bool had_passed = c->plan.has_passed;
-        const enum check_verdict verdict = check_plan_judge(&c->plan, o.status == 0);
+        const enum check_verdict verdict = check_plan_record_result(&c->plan, o.status == 0);
 
         if (verdict == CHECK_FAILED && c->plan.failures == c->plan.rules.failures) {
             fail(c, &o);

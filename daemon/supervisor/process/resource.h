@@ -39,7 +39,7 @@ struct resource_kind { /* all functions but `start` and `stop` may be NULL */
     /* Returns whether this host could hold the resource. raftctl joins the queue only if the host
      * is fit. Called while raftctl waits: several times a second, and when a descriptor is
      * readable. */
-    struct fitness (*judge)(struct resource *r, struct resource_context *c);
+    struct fitness (*evaluate_fitness)(struct resource *r, struct resource_context *c);
     void (*start)(struct resource *r, struct resource_context *c);
     /* Advances the resource until it is down. Called when a descriptor is readable, at `due`, and
      * after each change of the claim. */

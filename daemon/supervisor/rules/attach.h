@@ -65,7 +65,7 @@ void attach_take(struct attach *a, enum attach_answer answer, mono_ms now);
 
 /* Return the attach status, and the time at which the next step is due. Call both after
  * attach_step(). */
-enum attach_verdict attach_judge(const struct attach *a, mono_ms now);
+enum attach_verdict attach_evaluate(const struct attach *a, mono_ms now);
 mono_ms attach_due(const struct attach *a);
 
 #endif

@@ -80,7 +80,7 @@ static void give_order(struct units *u, enum unit_machine_command order)
     send_order(u);
 }
 
-static struct fitness judge(struct resource *r, struct resource_context *c)
+static struct fitness evaluate_fitness(struct resource *r, struct resource_context *c)
 {
     struct units *u = r->self;
     int code;
@@ -155,7 +155,7 @@ static void start(struct resource *r, struct resource_context *c)
     u->stuck_at = UINT64_MAX;
     u->task.last.is_paused = c->supervisor->tenure.is_paused;
     c->units_resume = false;
-    const struct fitness fitness = judge(r, c);
+    const struct fitness fitness = evaluate_fitness(r, c);
     if (fitness.verdict != FITNESS_FIT) {
         fail(r, "", fitness.why ? fitness.why : "it is not known whether the units can start");
         return;
@@ -409,7 +409,7 @@ static int open_reset(struct units *u, const struct invocation *inv, struct ctl_
 int units_open(struct units *u, struct invocation *inv, const char *dir, uint64_t grace_ms,
                struct ctl_error *e)
 {
-    static const struct resource_kind kind = {.judge = judge,
+    static const struct resource_kind kind = {.evaluate_fitness = evaluate_fitness,
                                               .start = start,
                                               .turn = turn,
                                               .renew = renew,

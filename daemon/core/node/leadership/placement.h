@@ -38,7 +38,7 @@ struct placement {
 
 /* Decides whether the leadership should move to the member at this index of the table, and returns
  * the verdict with its reason. */
-struct placement placement_judge(const struct application_table *t, uint32_t member,
+struct placement placement_evaluate(const struct application_table *t, uint32_t member,
                                  const struct placement_facts *f);
 /* Returns an application of the leader that an optional move to `member` would stop, or NULL if
  * there is none. */

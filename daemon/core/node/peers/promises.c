@@ -128,7 +128,7 @@ static bool is_of_ours(const struct node *n, const struct peer_hello *hello)
     return uuid_is_set(&hello->cluster) && (is_free || uuid_equal(&view.cluster, &hello->cluster));
 }
 
-void promises_judge(struct node *n, const struct peer_hello *hello)
+void promises_check_own(struct node *n, const struct peer_hello *hello)
 {
     const struct peer_binding *ours = known_binding(hello, n->config.raft.id);
     const struct raft_view *found = &n->found;

@@ -26,6 +26,6 @@ void promises_meet(struct node *n, struct node_peer *peer, const struct peer_hel
 void promises_fill_binding(const struct node *n, struct peer_binding *binding);
 /* Stops this process if the sender remembers promises of ours that our data directory did not hold
  * at the start. */
-void promises_judge(struct node *n, const struct peer_hello *hello);
+void promises_check_own(struct node *n, const struct peer_hello *hello);
 
 #endif

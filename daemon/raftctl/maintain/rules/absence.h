@@ -33,6 +33,6 @@ void presence_add(struct presence *p, uint64_t lease, uint64_t ttl_ms);
  * renewed since the wait began. Any other lease may belong to a client that the work has killed. */
 bool presence_is_shown(uint64_t ttl_ms, uint64_t remaining_ms, uint64_t now);
 /* Records the keys that are now in a directory, and returns whether its clients are back. */
-enum absence_verdict absence_judge(struct absence *a, struct presence found, uint64_t now);
+enum absence_verdict absence_evaluate(struct absence *a, struct presence found, uint64_t now);
 
 #endif

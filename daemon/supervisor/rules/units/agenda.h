@@ -153,7 +153,7 @@ struct unit_machine { /* read-only outside this directory */
     struct unit_stop_state {
         bool is_ordered; /* raftctl has asked for the stop, as opposed to a stop of stray units */
         bool is_sealed, is_stuck;
-        bool is_judged; /* the round is evaluated, and the next poll begins another one */
+        bool is_evaluated; /* the round is evaluated, and the next poll begins another one */
         mono_ms kill_at, sweep_at, handlers_at;
         mono_ms resists_since;    /* time of the first round that left a unit running; or 0 */
         const struct slot *mount; /* the mount that is busy */

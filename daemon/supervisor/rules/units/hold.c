@@ -123,7 +123,7 @@ static bool may_still_start(const struct unit_hold_state *h, const struct unit *
 
 /* Decides after a failed start whether to retry or give up. Only a named unit fails the holder; a
  * companion may fail, as it may at a boot. */
-static void judge_failed_start(const struct turn *x)
+static void evaluate_failed_start(const struct turn *x)
 {
     struct unit_hold_state *h = &x->a->hold;
 
@@ -287,7 +287,7 @@ static bool is_watched(const struct turn *x, const struct slot *s)
 
 /* Evaluates all watched units, and returns the worst status. Only a unit's state shows whether it
  * works, because a start with a false condition also succeeds. */
-static struct life_verdict judge(const struct turn *x)
+static struct life_verdict evaluate_units(const struct turn *x)
 {
     struct life_verdict worst = {0}, verdict;
     bool restarts = false;
@@ -300,7 +300,7 @@ static struct life_verdict judge(const struct turn *x)
                                          .is_optional = !unit_group_is_named(x->t, s)};
 
         if (is_watched(x, s)) {
-            life_judge(&s->life, &s->unit, &rules, x->now, &verdict);
+            unit_health_evaluate(&s->life, &s->unit, &rules, x->now, &verdict);
         } else if (s->is_start_pending && (unit_group_is_named(x->t, s) || hold_watches(x->t, s))) {
             verdict = (struct life_verdict){.news = LIFE_AILS, .restarts = true};
             STEP_PRINT(verdict.why, "%s is starting", s->unit.id);
@@ -346,7 +346,7 @@ static void report(const struct turn *x, const struct life_verdict *v, bool is_s
 static void report_in_pause(const struct turn *x)
 {
     x->a->hold.is_up = true;
-    const struct life_verdict verdict = judge(x);
+    const struct life_verdict verdict = evaluate_units(x);
 
     turn_report(x, UNIT_REPORT_UP, "%s", verdict.why)->is_paused = true;
 }
@@ -359,7 +359,7 @@ void hold_work(const struct turn *x)
     struct unit_machine *a = x->a;
 
     if (!a->hold.has_failed && a->hold.failure[0] && a->is_fresh) {
-        judge_failed_start(x);
+        evaluate_failed_start(x);
     }
     if (!a->hold.has_failed) {
         check_start_timeout(x);
@@ -377,7 +377,7 @@ void hold_work(const struct turn *x)
         }
     } else if (!a->hold.has_failed &&
                (a->hold.is_up || (a->is_fresh && a->group.is_open && a->hold.has_reset))) {
-        const struct life_verdict verdict = judge(x);
+        const struct life_verdict verdict = evaluate_units(x);
 
         report(x, &verdict, is_started);
     }

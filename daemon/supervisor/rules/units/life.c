@@ -87,7 +87,7 @@ void life_begin(struct life *l, const struct unit *u)
 
 #define SAY(out, what, ...) ((out)->news = (what), STEP_PRINT((out)->why, __VA_ARGS__))
 
-static void judge_down(struct life *l, const struct unit *u, const struct life_rules *rules,
+static void evaluate_down(struct life *l, const struct unit *u, const struct life_rules *rules,
                        struct life_verdict *out)
 {
     const bool may_idle = rules->is_on_demand && strcmp(u->condition, "no") != 0;
@@ -104,7 +104,7 @@ static void judge_down(struct life *l, const struct unit *u, const struct life_r
 
 /* Sets `out` to failed if systemd's restarts have not kept the unit up within the timeout. It is
  * called only between runs, so a run that is under way always gets its chance. */
-static void judge_restarts(const struct life *l, const struct unit *u,
+static void evaluate_restarts(const struct life *l, const struct unit *u,
                            const struct life_rules *rules, mono_ms now, struct life_verdict *out)
 {
     const uint64_t timeout_ms = max_u64(TIMEOUT_MS, rules->start_ms);
@@ -116,7 +116,7 @@ static void judge_restarts(const struct life *l, const struct unit *u,
     }
 }
 
-static void judge_time(const struct life *l, const struct unit *u, const struct life_rules *rules,
+static void evaluate_timeouts(const struct life *l, const struct unit *u, const struct life_rules *rules,
                        mono_ms now, struct life_verdict *out)
 {
     const uint64_t age_ms = now - l->since;
@@ -146,7 +146,7 @@ static bool is_excused(const struct life *l, const struct life_rules *rules, mon
     return l->state == LIFE_EMPTY && l->has_worked && now < l->since + EMPTY_MS / 2;
 }
 
-void life_judge(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
+void unit_health_evaluate(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
                 struct life_verdict *out)
 {
     static const char *const troubles[LIFE_DOWN + 1] = {[LIFE_STARTS] = "is starting",
@@ -161,7 +161,7 @@ void life_judge(struct life *l, const struct unit *u, const struct life_rules *r
                     (is_other ||
                      (l->state != LIFE_RUNS && l->state != LIFE_DOWN && l->state != LIFE_FROZEN))};
     if (l->state == LIFE_DOWN) {
-        judge_down(l, u, rules, out);
+        evaluate_down(l, u, rules, out);
     } else if (l->ended_at) {
         SAY(out, LIFE_AILS, "%s has ended%s, and systemd restarts it", u->id, l->result);
         out->cause = l->end;
@@ -169,9 +169,9 @@ void life_judge(struct life *l, const struct unit *u, const struct life_rules *r
         SAY(out, LIFE_AILS, "%s %s", u->id, troubles[l->state]);
     }
     if (l->ended_at && (has_ended || l->state == LIFE_WAITS)) {
-        judge_restarts(l, u, rules, now, out);
+        evaluate_restarts(l, u, rules, now, out);
     }
-    judge_time(l, u, rules, now, out);
+    evaluate_timeouts(l, u, rules, now, out);
     if (out->news > LIFE_AILS && !out->cause.code) {
         out->cause =
             unit_cause(u, out->news == LIFE_WAS_STOPPED ? CAUSE_UNIT_STOPPED : CAUSE_UNIT_FAILED);

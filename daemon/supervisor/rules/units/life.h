@@ -56,7 +56,7 @@ struct life_verdict {
 void life_begin(struct life *l, const struct unit *u);
 /* Updates a unit's history, and stores in `out` whether the unit works, is degraded, was stopped or
  * has failed. Call it at least once a second, and after each report from systemd. */
-void life_judge(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
+void unit_health_evaluate(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
                 struct life_verdict *out);
 
 #endif

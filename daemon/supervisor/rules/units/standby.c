@@ -57,7 +57,7 @@ static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_W
     return unit_slot_needs_gate(s) && !unit_group_has_gate(x->t, s);
 }
 
-static void judge(const struct turn *x)
+static void report_fitness(const struct turn *x)
 {
     char why[UNIT_WHY_SIZE];
 
@@ -102,6 +102,6 @@ void standby_work(const struct turn *x)
     }
     if (discovery_update_gates(x) && (a->discovery.is_foreign || !stop_strays(x, false)) && a->needs_verdict) {
         a->needs_verdict = false;
-        judge(x);
+        report_fitness(x);
     }
 }

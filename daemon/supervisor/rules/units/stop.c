@@ -17,7 +17,7 @@ enum {
 
 static void begin_round(const struct turn *x)
 {
-    x->a->stop.is_judged = false;
+    x->a->stop.is_evaluated = false;
     UNIT_GROUP_EACH (x->t, s) {
         s->stop_sent_at = 0;
         s->resists = false;
@@ -254,7 +254,7 @@ static bool is_work(const struct unit_group *t, const struct slot *s)
     return is_left(t, s) && !s->is_handler;
 }
 
-static void judge(const struct turn *x)
+static void evaluate_round(const struct turn *x)
 {
     struct unit_stop_state *p = &x->a->stop;
     const struct slot *work = order_pick_stop(x->t, is_work);
@@ -270,7 +270,7 @@ static void judge(const struct turn *x)
         prove(x);
         return;
     }
-    p->is_judged = true;
+    p->is_evaluated = true;
     if (is_stuck(x)) {
         report_stuck(x, &left->unit);
     }
@@ -292,7 +292,7 @@ void stop_work(const struct turn *x)
     if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] && is_stuck(x)) {
         report_progress(x, UNIT_REPORT_STUCK, a->silence, "");
     }
-    if (p->is_judged && a->has_news) {
+    if (p->is_evaluated && a->has_news) {
         begin_round(x);
     }
     UNIT_GROUP_EACH (x->t, s) {
@@ -300,9 +300,9 @@ void stop_work(const struct turn *x)
             turn_hurry(x);
         }
     }
-    if (!p->is_judged && !a->action && !awaits_set_up(x) && !awaits_leftovers(x) && !stop_next(x) &&
+    if (!p->is_evaluated && !a->action && !awaits_set_up(x) && !awaits_leftovers(x) && !stop_next(x) &&
         discovery_find_companions(x)) {
-        judge(x);
+        evaluate_round(x);
     }
 }
 

@@ -20,7 +20,7 @@ static struct certificate_facts with_left(int64_t left)
 
 static void expect(struct certificate_facts f, struct certificate_verdict wanted)
 {
-    const struct certificate_verdict v = certificate_judge(&f);
+    const struct certificate_verdict v = certificate_evaluate(&f);
 
     assert_memory_equal(&v, &wanted, sizeof v);
 }

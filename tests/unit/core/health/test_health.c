@@ -50,7 +50,7 @@ static struct health judge(const struct health_facts *facts, struct buf *line)
     struct problem_list problems = {0};
 
     health_find(facts, &problems);
-    return health_judge(facts, &problems, line);
+    return health_evaluate(facts, &problems, line);
 }
 
 static void expect(struct situation *s, enum health_status status, uint64_t tolerates,

@@ -59,7 +59,7 @@ static void run_line(const char *line, const char *text, struct buf *right)
     }
     take_event(line, now);
     const enum attach_call call = attach_step(&attach, &facts, now);
-    buf_printf(right, " -> %s%s", verdicts[attach_judge(&attach, now)], calls[call]);
+    buf_printf(right, " -> %s%s", verdicts[attach_evaluate(&attach, now)], calls[call]);
     if (attach.consulted != facts.consultation) {
         buf_put_str(right, ", consults");
     }

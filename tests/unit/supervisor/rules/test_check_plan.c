@@ -28,7 +28,7 @@ static enum check_verdict check(char result)
     now = mono_later(at, now);
     uint64_t limit = check_plan_run(&plan, now);
     now = result == 'h' ? limit : now;
-    return check_plan_judge(&plan, result == 'y');
+    return check_plan_record_result(&plan, result == 'y');
 }
 
 static void only_failures_in_a_row_count(void **state)

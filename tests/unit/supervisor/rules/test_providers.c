@@ -140,7 +140,7 @@ static void run_host(struct world *w, struct host *h)
     if (call) {
         call_provider(w, h, call);
     }
-    const enum attach_verdict verdict = attach_judge(&h->attach, w->now);
+    const enum attach_verdict verdict = attach_evaluate(&h->attach, w->now);
     CHECK(w, attach_due(&h->attach) > w->now || verdict == ATTACH_FAILED);
     if (holds) {
         judge_holder(w, h, verdict);

@@ -30,8 +30,8 @@ static void a_lease_counts_when_it_is_renewed(void **state)
     assert_true(presence_is_shown(TTL_MS, TTL_MS - 1000, 1000));
     assert_false(presence_is_shown(TTL_MS, 0, TTL_MS));
     assert_true(presence_is_shown(ABSENCE_LIMIT_MS + 1, 1, 0));
-    assert_int_equal(absence_judge(&a, with(0), 0), ABSENCE_AWAY);
-    assert_int_equal(absence_judge(&a, with(2), 1), ABSENCE_BACK);
+    assert_int_equal(absence_evaluate(&a, with(0), 0), ABSENCE_AWAY);
+    assert_int_equal(absence_evaluate(&a, with(2), 1), ABSENCE_BACK);
 }
 
 static void each_new_lease_has_to_last(void **state)
@@ -39,10 +39,10 @@ static void each_new_lease_has_to_last(void **state)
     struct absence a = {.before = with(2)};
 
     (void)state;
-    assert_int_equal(absence_judge(&a, with(3), 0), ABSENCE_PROVING);
-    assert_int_equal(absence_judge(&a, with(4), 10), ABSENCE_PROVING);
-    assert_int_equal(absence_judge(&a, with(4), TTL_MS + 9), ABSENCE_PROVING);
-    assert_int_equal(absence_judge(&a, with(4), TTL_MS + 10), ABSENCE_BACK);
+    assert_int_equal(absence_evaluate(&a, with(3), 0), ABSENCE_PROVING);
+    assert_int_equal(absence_evaluate(&a, with(4), 10), ABSENCE_PROVING);
+    assert_int_equal(absence_evaluate(&a, with(4), TTL_MS + 9), ABSENCE_PROVING);
+    assert_int_equal(absence_evaluate(&a, with(4), TTL_MS + 10), ABSENCE_BACK);
 }
 
 static void each_wait_has_a_limit(void **state)
@@ -52,10 +52,10 @@ static void each_wait_has_a_limit(void **state)
 
     (void)state;
     lasting.ttl_ms = UINT32_MAX;
-    assert_int_equal(absence_judge(&a, lasting, 0), ABSENCE_PROVING);
-    assert_int_equal(absence_judge(&a, lasting, ABSENCE_PROOF_MS), ABSENCE_BACK);
-    assert_int_equal(absence_judge(&a, with(0), ABSENCE_LIMIT_MS), ABSENCE_OVERDUE);
-    assert_int_equal(absence_judge(&a, with(4), ABSENCE_LIMIT_MS), ABSENCE_OVERDUE);
+    assert_int_equal(absence_evaluate(&a, lasting, 0), ABSENCE_PROVING);
+    assert_int_equal(absence_evaluate(&a, lasting, ABSENCE_PROOF_MS), ABSENCE_BACK);
+    assert_int_equal(absence_evaluate(&a, with(0), ABSENCE_LIMIT_MS), ABSENCE_OVERDUE);
+    assert_int_equal(absence_evaluate(&a, with(4), ABSENCE_LIMIT_MS), ABSENCE_OVERDUE);
 }
 
 int main(void)

@@ -63,7 +63,7 @@ watch(enum exec_verdict (*judge)(struct duties *, const struct duty_facts *), ui
     return verdict;
 }
 
-#define JUDGED(looks, verdict) assert_int_equal(watch(duties_judge, looks), EXEC_##verdict)
+#define JUDGED(looks, verdict) assert_int_equal(watch(duties_evaluate, looks), EXEC_##verdict)
 #define TRIED(looks, verdict) assert_int_equal(watch(duties_try, looks), EXEC_##verdict)
 
 static void hand_over(const char *first, const char *second)
@@ -199,7 +199,7 @@ static void m12_the_first_slow_start_that_fails_ends_the_wait(void **state)
             JUDGED(1, PROVING);
             lead(3);
             set(0, "cFc")->is_starting = true;
-            assert_int_equal(watch(duties_judge, 1),
+            assert_int_equal(watch(duties_evaluate, 1),
                              age_ms < 5000 || passes ? EXEC_PROVING : EXEC_RESTARTS);
         }
     }

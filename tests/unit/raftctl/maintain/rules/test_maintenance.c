@@ -507,11 +507,11 @@ static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
 static enum exec_verdict watch(struct exec_proof *p, uint64_t term, bool runs, uint64_t ms)
 {
     struct exec_facts f = {.now = p->last.now, .proof_ms = 5000, .term = term, .runs = runs};
-    enum exec_verdict verdict = exec_proof_judge(p, f);
+    enum exec_verdict verdict = exec_proof_evaluate(p, f);
 
     for (const uint64_t end = f.now + ms; f.now < end;) {
         f.now += 500;
-        verdict = exec_proof_judge(p, f);
+        verdict = exec_proof_evaluate(p, f);
     }
     return verdict;
 }
@@ -531,16 +531,16 @@ static void m12_an_exec_lasts_if_it_is_seen_for_5_s_in_one_term(void **state)
     assert_int_equal(watch(&p, 2, true, 500), EXEC_PROVING);
     struct exec_facts later = p.last;
     later.now += 60000;
-    assert_int_equal(exec_proof_judge(&p, later), EXEC_PROVING);
+    assert_int_equal(exec_proof_evaluate(&p, later), EXEC_PROVING);
     assert_int_equal(watch(&p, 2, false, 0), EXEC_RESTARTS);
     struct exec_facts told = {.term = 4, .runs = true, .has_just_failed = true};
-    assert_int_equal(exec_proof_judge(&p, told), EXEC_PROVING);
+    assert_int_equal(exec_proof_evaluate(&p, told), EXEC_PROVING);
     told.keeps_failing = true;
-    assert_int_equal(exec_proof_judge(&p, told), EXEC_RESTARTS);
+    assert_int_equal(exec_proof_evaluate(&p, told), EXEC_RESTARTS);
     told.has_standby = true;
-    assert_int_equal(exec_proof_judge(&p, told), EXEC_PROVING);
+    assert_int_equal(exec_proof_evaluate(&p, told), EXEC_PROVING);
     told = (struct exec_facts){.term = 4, .has_finished = true};
-    assert_int_equal(exec_proof_judge(&p, told), EXEC_FINISHED);
+    assert_int_equal(exec_proof_evaluate(&p, told), EXEC_FINISHED);
 }
 
 static void the_record_of_an_ended_maintenance_is_ignored(void **state)
