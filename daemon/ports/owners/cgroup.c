@@ -148,7 +148,7 @@ static struct cgroup_processes *place_for(struct cgroup_memory *m, uint64_t id)
     return oldest;
 }
 
-bool cgroup_lists_lately(struct cgroup_memory *m, int group, pid_t pid, mono_ms now)
+bool cgroup_has_process_cached(struct cgroup_memory *m, int group, pid_t pid, mono_ms now)
 {
     struct cgroup_processes list = {.id = cgroup_id(group), .until = now + REMEMBERED_MS};
     struct cgroup_processes *known = place_for(m, list.id);

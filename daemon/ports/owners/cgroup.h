@@ -38,7 +38,7 @@ void cgroup_memory_done(struct cgroup_memory *m);
 /* Returns true if the process is in the group itself, or was a moment ago. The list of a large
  * group is cached in `m`, because thousands of clients may share a group, and it is too long to be
  * read for each of them. */
-bool cgroup_lists_lately(struct cgroup_memory *m, int group, pid_t pid, mono_ms now);
+bool cgroup_has_process_cached(struct cgroup_memory *m, int group, pid_t pid, mono_ms now);
 /* Returns true if the process `pid`, or the group with this `id`, is in `group` or below it.
  * Exactly one of `pid` and `id` must be 0. */
 bool cgroup_contains(int group, pid_t pid, uint64_t id);

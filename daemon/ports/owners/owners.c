@@ -264,7 +264,7 @@ static struct group *verify(struct owners *o, const struct origin *origin, const
         return NULL;
     }
     if (is_listed ? cgroup_contains(directory, origin->pid, origin->group)
-                  : cgroup_lists_lately(&o->memory, directory, origin->pid, now_of(o))) {
+                  : cgroup_has_process_cached(&o->memory, directory, origin->pid, now_of(o))) {
         g = find_watched(o, is_listed ? 0 : origin->pid, cgroup_id(directory));
         g = g ? g : group_new(o, directory, path, origin, is_listed);
     }
