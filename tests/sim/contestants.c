@@ -285,7 +285,7 @@ static struct call *lock(struct sim *s, struct attempt *a)
 
     a->wait_ends = call->began + wait_ms;
     a->fence_of = fence_of_json;
-    call->outlasts_leader = sim_dice(s, 2);
+    call->survives_leader_loss = sim_dice(s, 2);
     return call;
 }
 

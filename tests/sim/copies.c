@@ -254,7 +254,7 @@ static void take_turn(struct copy *c)
 static struct supervisor_settings any_settings(struct copy *c)
 {
     static const struct resource_traits others[] = {
-        {0}, {.linger_ms = LINGER_MS}, {.outlasts_group = true, .is_watched = true}};
+        {0}, {.linger_ms = LINGER_MS}, {.survives_cgroup = true, .is_watched = true}};
     struct sim *s = c->sim;
     struct supervisor_settings settings = {.kind = c->kind,
                                            .ttl_ms = OUTAGE_TTL_MAX_MS,
@@ -307,7 +307,7 @@ static void kill_raftctl(struct copy *c, bool is_all)
         const sim_us left = lingers(c, i) ? (traits->linger_ms - SLACK_MS) * 1000ULL : 0;
 
         c->parts[i].ends_at =
-            mono_earlier(c->parts[i].ends_at, traits->outlasts_group ? SIM_NEVER : s->now + left);
+            mono_earlier(c->parts[i].ends_at, traits->survives_cgroup ? SIM_NEVER : s->now + left);
     }
     copy_end(c);
     if (is_all && c->tie.names_group) {

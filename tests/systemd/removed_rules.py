@@ -21,7 +21,7 @@ CHANGES = {
                  'gate_text_put(t, s, &text); text.size = 0; buf_put_str(&text, "[Unit]\\n");'),
     "U5": Change("supervisor/units/units.c", "return unit_manager_kill(&((const struct units *)units)->task);",
                  "return !units;"),
-    "U7": Change("supervisor/rules/lock.c", " && !settings->resources[i].outlasts_group", " && settings"),
+    "U7": Change("supervisor/rules/lock.c", " && !settings->resources[i].survives_cgroup", " && settings"),
 }
 
 

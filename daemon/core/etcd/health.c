@@ -52,7 +52,7 @@ static void send_health(struct call *call)
 void etcd_watch_health(struct call *call)
 {
     (void)call_own(call, sizeof(Etcd__HealthCheckResponse), NULL);
-    call->outlasts_leader = true;
+    call->survives_leader_loss = true;
     call->stop = send_health;
     send_health(call);
 }

@@ -53,7 +53,7 @@ static struct query next_question(const struct step *x)
         q.public_why = q.is_stuck ? PUBLIC_WHY_STUCK : x->s->public_unfit;
     }
     for (uint32_t i = 0; i < settings->resources_count; i++) { /* S5 */
-        q.names_group = q.names_group && !settings->resources[i].outlasts_group;
+        q.names_group = q.names_group && !settings->resources[i].survives_cgroup;
         q.linger_ms = (uint32_t)max_u64(q.linger_ms, settings->resources[i].linger_ms);
     }
     return q;
@@ -379,7 +379,7 @@ const struct claim_kind claim_of_lock = {
     .ask = ask,
     .take = take,
     .release = release,
-    .outlasts_link = true,
+    .survives_disconnect = true,
     .lost_code = -RD_ENO_LEASE,
     .moved_code = -RD_ETRANSFER,
     .retry_ms_max = RETRY_MS,

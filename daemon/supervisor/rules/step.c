@@ -52,7 +52,7 @@ void step_connect(const struct step *x)
     struct supervisor *s = x->s;
 
     rd_assert(s->link == LINK_CLOSED);
-    rd_assert(s->settings.kind->outlasts_link || !x->t->deadline.fence);
+    rd_assert(s->settings.kind->survives_disconnect || !x->t->deadline.fence);
     deadline_skip_answer(&x->t->deadline);
     deadline_skip_answer(&x->t->alarm);
     s->link = LINK_OPENING;

@@ -23,7 +23,7 @@ struct claim_kind {
     /* Advances the release, and returns true when it is over. Called when PHASE_RELEASING begins,
      * and after each event in that phase. */
     bool (*release)(const struct step *x);
-    bool outlasts_link;
+    bool survives_disconnect;
     int lost_code, moved_code;
     uint64_t retry_ms_max; /* maximum time between two attempts to connect */
     const char *what, *holds, *lacks, *asked, *silence, *diagnosis; /* parts of sentences */

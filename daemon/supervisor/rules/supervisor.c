@@ -173,7 +173,7 @@ static void on_orphaned(const struct step *x)
     for (uint32_t i = 0; i < t->started; i++) {
         const struct resource_traits *traits = &x->s->settings.resources[i];
 
-        t->resources[i] = traits->linger_ms || traits->outlasts_group ? RESOURCE_UP : RESOURCE_DOWN;
+        t->resources[i] = traits->linger_ms || traits->survives_cgroup ? RESOURCE_UP : RESOURCE_DOWN;
     }
     step_disconnect(x);
     deadline_lose(&t->deadline);
@@ -279,7 +279,7 @@ static void on_link_down(const struct step *x)
     if (!trouble->may_pass && !supervisor_has_program(s) && stop(x)) {
         words_fail(x, trouble);
     }
-    if (x->t->deadline.fence && !(trouble->may_pass && s->settings.kind->outlasts_link)) {
+    if (x->t->deadline.fence && !(trouble->may_pass && s->settings.kind->survives_disconnect)) {
         lose(x, trouble->text);
     }
 }

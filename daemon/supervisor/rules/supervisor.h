@@ -41,7 +41,7 @@ struct resource_traits { /* how a resource ends if raftctl is dead */
     /* the kernel ends it this long after the last process; 0 if it ends with the processes. With a
      * short TTL, the kernel also does so at deadline_kill_at() */
     uint32_t linger_ms;
-    bool outlasts_group; /* it may still be up when the control group is empty */
+    bool survives_cgroup; /* it may still be up when the control group is empty */
     /* The resource does not fail while the lock is paused. Afterwards it is not ready until its
      * next EVENT_UP */
     bool is_watched;

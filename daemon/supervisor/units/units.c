@@ -421,7 +421,7 @@ int units_open(struct units *u, struct invocation *inv, const char *dir, uint64_
     *u = (struct units){
         .resource = {.kind = &kind,
                      .self = u,
-                     .traits = {.outlasts_group = true /* U7 */, .is_watched = true}},
+                     .traits = {.survives_cgroup = true /* U7 */, .is_watched = true}},
         .task = {
             .names = &inv->units, .lock = inv->args[0], .settings = settings_of(inv, grace_ms)}};
     (void)snprintf(u->task.dir.text, sizeof u->task.dir.text, "%s", dir ? dir : "");

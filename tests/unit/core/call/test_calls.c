@@ -116,7 +116,7 @@ static void an_isolated_node_cuts_its_streams(void **state)
     desk_open(state, 3, 2);
     watch(&stream, desk.port);
     watch(&stays, desk.socket);
-    stays.call->outlasts_leader = true;
+    stays.call->survives_leader_loss = true;
     rig_cut(desk.rig, 2, true);
     assert_int_equal(desk_failure(&stream), -RD_ENO_QUORUM);
     assert_int_equal(desk.calls.now - desk.calls.leaderless_since, timeouts(CALL_ISOLATED_T));

@@ -129,7 +129,7 @@ static void a_node_that_is_behind_ends_calls_and_releases_locks(void **state)
     open_held(state, 3, 2);
     lock(&waiter, HOUR_MS, HOUR_MS);
     desk_native(&watcher, desk.socket, NATIVE_WATCH, "k", NULL, NONE, 0);
-    watcher.call->outlasts_leader = true;
+    watcher.call->survives_leader_loss = true;
     desk_until(leases() == 2);
     hang_disk();
     assert_int_equal(desk_failure(&waiter), -RD_ENO_LEADER);

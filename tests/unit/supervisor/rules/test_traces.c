@@ -33,7 +33,7 @@ static const char *const endings[] = {"released", "died",          "check-failed
                                       "stopped",  "address-taken", "attach-timeout"};
 static const char *const kinds[] = {"program", "check", "address", "unit"};
 static const struct resource_traits traits[] = {
-    {0}, {.is_watched = true}, {.linger_ms = 2250}, {.outlasts_group = true, .is_watched = true}};
+    {0}, {.is_watched = true}, {.linger_ms = 2250}, {.survives_cgroup = true, .is_watched = true}};
 
 static struct supervisor s;
 static const char *resources[SUPERVISOR_RESOURCES_MAX];
