@@ -44,8 +44,8 @@ void engine_start(struct sim *s, struct sim_host *h)
                                                     .clock = steps_take_no_time,
                                                     .draw_lease = draw_lease,
                                                     .arg = h});
-        (void)calls_add_entrance(h->calls,
-                                 &(struct entrance){.held.max = SIM_ATTEMPTS, .watches.max = 100});
+        (void)calls_add_frontend(h->calls,
+                                 &(struct frontend){.held.max = SIM_ATTEMPTS, .watches.max = 100});
     }
 }
 

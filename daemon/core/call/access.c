@@ -69,7 +69,7 @@ uint64_t call_draw_lease(struct call *call)
 
 static bool is_drawn_for_other(const struct call *call, uint64_t lease)
 {
-    const struct entrance *e = call->entrance;
+    const struct frontend *e = call->frontend;
     const char *own = call->user->prefix;
 
     if (is_drawn_for(call->user, lease)) {

@@ -18,14 +18,14 @@ struct share { /* a budget of steps and time; all zeros is an unused one */
 /* Charges one step to a share of the turn. Returns false if its steps or its time are used up. */
 bool share_take(const struct calls *calls, struct share *share);
 /* Returns how many of a front end's lanes may run in this turn. */
-enum lane entrance_lanes(const struct entrance *e);
+enum lane frontend_lanes(const struct frontend *e);
 
 void calls_init(struct calls *calls, const struct calls_config *config);
 /* Adds a front end that is a copy of `model`, and returns it. It lives as long as the engine. */
-struct entrance *calls_add_entrance(struct calls *calls, const struct entrance *model);
+struct frontend *calls_add_frontend(struct calls *calls, const struct frontend *model);
 /* Prepares a front end for the stop of the process. Its held calls are stopped or cut, and the
  * others finish. */
-void calls_drain(struct entrance *entrance);
+void calls_drain(struct frontend *frontend);
 void calls_done(struct calls *calls); /* Cuts all open calls, and frees the engine's memory. */
 /* Returns the error for a request that is still open when raftd stops. `may_change` says that its
  * change may still happen. */

@@ -118,14 +118,14 @@ static void done(struct call *call)
     call->calls->ties.revoking--;
 }
 
-void revocations_start(struct entrance *entrance, struct owner *owner, revocation_cb *revoked)
+void revocations_start(struct frontend *frontend, struct owner *owner, revocation_cb *revoked)
 {
     static const struct method method = {begin, CALL_UNCOUNTED, METHOD_URGENT};
-    struct ties *ties = &entrance->calls->ties;
+    struct ties *ties = &frontend->calls->ties;
 
     while (owner->ties_count > 0 && ties->revoking < REVOCATIONS_MAX) {
         struct tie *tie = LIST_FIRST(&owner->ties);
-        struct call *call = call_new(entrance, &method, NULL, NULL);
+        struct call *call = call_new(frontend, &method, NULL, NULL);
         struct work *w = call_own(call, sizeof *w, done);
 
         w->revocation.lease = call->lease = tie->lease;

@@ -17,6 +17,6 @@ typedef void revocation_cb(struct owner *owner, const struct revocation *done);
 /* Starts to revoke the leases that are bound to an owner that has ended. Call it after
  * calls_begin(), in each turn while the owner has bindings. A failed revocation is retried for one
  * TTL. `revoked` is not called if the lease has ended in another way. */
-void revocations_start(struct entrance *entrance, struct owner *owner, revocation_cb *revoked);
+void revocations_start(struct frontend *frontend, struct owner *owner, revocation_cb *revoked);
 
 #endif

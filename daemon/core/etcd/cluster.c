@@ -134,7 +134,7 @@ void etcd_move_leader(struct call *call)
 
 void etcd_auth_status(struct call *call)
 {
-    const struct etcd_context *context = call->entrance->context;
+    const struct etcd_context *context = call->frontend->context;
     Etcd__AuthStatusResponse answer;
 
     etcd__auth_status_response__init(&answer);
@@ -146,7 +146,7 @@ void etcd_auth_status(struct call *call)
 void etcd_authenticate(struct call *call)
 {
     const Etcd__AuthenticateRequest *request = call_request(call);
-    const struct etcd_context *context = call->entrance->context;
+    const struct etcd_context *context = call->frontend->context;
     struct buf *token = call_text(call);
     enum etcd_failure failure =
         context->log_in(context->arg, call, request->name, request->password, token);

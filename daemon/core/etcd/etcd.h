@@ -53,7 +53,7 @@ const struct method *etcd_admit(const struct calls *calls, const struct etcd_met
 
 bool etcd_is_healthy(const struct calls *calls); /* for /health, and gRPC's own health check */
 /* wakes the health watches if the health has changed */
-void etcd_health_turn(struct entrance *port);
+void etcd_health_turn(struct frontend *port);
 
 /* returns an empty message */
 void *etcd_new(struct pool *pool, const ProtobufCMessageDescriptor *type);

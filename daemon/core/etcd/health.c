@@ -38,7 +38,7 @@ static void send_health(struct call *call)
 {
     Etcd__HealthCheckResponse answer = health_of(call), *sent = call->own;
 
-    if (call->entrance->is_draining) {
+    if (call->frontend->is_draining) {
         call_cut(call, calls_stop_error(false));
     } else if (!call_blocks(call, send_health)) {
         if (answer.status != sent->status) {
@@ -64,7 +64,7 @@ static void wake(struct call *call)
     }
 }
 
-void etcd_health_turn(struct entrance *port)
+void etcd_health_turn(struct frontend *port)
 {
     struct etcd_context *context = port->context;
 

@@ -6,7 +6,7 @@
 #include "core/etcd/handlers.h"
 
 /* The most parts of one stream, and of all streams of a front end. A stream may always have one. */
-enum { STREAM_PARTS_MAX = 1024, ENTRANCE_PARTS_MAX = 2048 };
+enum { STREAM_PARTS_MAX = 1024, FRONTEND_PARTS_MAX = 2048 };
 
 struct renewal { /* for a request and its repeats; allocated in the pool of the last one */
     STAILQ_ENTRY(renewal) link;
@@ -65,7 +65,7 @@ static void part_hold(void *renewal)
 static void part_done(struct call *part)
 {
     (*(struct renewal **)part->own)->part = NULL;
-    part->entrance->parts--;
+    part->frontend->parts--;
 }
 
 static void start_part(struct renewal *r)
@@ -73,10 +73,10 @@ static void start_part(struct renewal *r)
     static const struct method method = {etcd_renew, CALL_UNCOUNTED, METHOD_URGENT};
     static const struct sink sink = {.end = part_end, .cut = part_cut, .hold = part_hold};
     const struct call *stream = r->stream;
-    struct call *part = r->part = call_new(stream->entrance, &method, &sink, r);
+    struct call *part = r->part = call_new(stream->frontend, &method, &sink, r);
 
     *(struct renewal **)call_own(part, sizeof(struct renewal *), part_done) = r;
-    part->entrance->parts++;
+    part->frontend->parts++;
     part->began = r->came;
     part->user = stream->user;
     part->moves_on = stream->moves_on;
@@ -94,13 +94,13 @@ static void start_part(struct renewal *r)
  * stream's first request is still answered, because some clients open a stream for each renewal. */
 static bool is_stopping(const struct call *call)
 {
-    return call->entrance->is_draining && call->expects_more && call->lease;
+    return call->frontend->is_draining && call->expects_more && call->lease;
 }
 
 static bool may_start(const struct call *call, const struct stream *s)
 {
     return s->count == 0 ||
-           (s->count < STREAM_PARTS_MAX && call->entrance->parts < ENTRANCE_PARTS_MAX);
+           (s->count < STREAM_PARTS_MAX && call->frontend->parts < FRONTEND_PARTS_MAX);
 }
 
 /* Creates one renewal for the next request and all directly following requests for the same lease.
@@ -160,7 +160,7 @@ static void repeat_stale(const struct call *call, struct stream *s)
 
     STAILQ_FOREACH (r, &s->renewals, link) {
         if (is_stale(r) &&
-            (r == STAILQ_FIRST(&s->renewals) || call->entrance->parts < ENTRANCE_PARTS_MAX)) {
+            (r == STAILQ_FIRST(&s->renewals) || call->frontend->parts < FRONTEND_PARTS_MAX)) {
             start_part(r);
         }
     }

@@ -104,7 +104,7 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
         call->sink->hold(call->client);
         ask(call, what, next);
     } else {
-        etcd_fail(call, ends && !call->entrance->is_draining ? ETCD_NO_LEADER : ETCD_TIMED_OUT);
+        etcd_fail(call, ends && !call->frontend->is_draining ? ETCD_NO_LEADER : ETCD_TIMED_OUT);
     }
     return false;
 }

@@ -226,7 +226,7 @@ static void visit(struct call *call, struct stream *s, struct watcher *w)
         set_ceiling(s, sent.revision);
     }
     if (sent.found == WATCH_CANCELLED) {
-        call->entrance->watches_cancelled++;
+        call->frontend->watches_cancelled++;
         send_cancelled(call, w->id, watch_restart(w->open));
         watchers_close(&s->all, w);
     } else if (sent.found != WATCH_IDLE || (w->is_notice_due && s->ceiling != NO_CEILING)) {
@@ -297,7 +297,7 @@ static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRe
     struct watcher *w =
         watchers_open(&s->all, call, request->watch_id, wish, waits_for_lock(call, request));
     if (!w) {
-        call->entrance->has_reached[LIMIT_WATCHES] = true;
+        call->frontend->has_reached[LIMIT_WATCHES] = true;
         return ETCD_TOO_MANY;
     }
     w->prev_kv = request->prev_kv;
@@ -427,7 +427,7 @@ static void serve(struct call *call)
 {
     struct stream *s = call->own;
 
-    if (call->entrance->is_draining && call->expects_more) {
+    if (call->frontend->is_draining && call->expects_more) {
         call_cut(call, calls_stop_error(false));
         return;
     }
@@ -483,7 +483,7 @@ void etcd_watch(struct call *call)
 {
     struct stream *s = call_own(call, sizeof *s, done);
 
-    watchers_init(&s->all, &call->entrance->watches);
+    watchers_init(&s->all, &call->frontend->watches);
     TAILQ_INIT(&s->ready);
     TAILQ_INIT(&s->parked);
     s->ceiling = NO_CEILING;

@@ -39,11 +39,11 @@ static void done(struct call *call)
     blob_unref(native_of(call)->released);
 }
 
-struct call *native_call(struct entrance *entrance, const struct method *method,
+struct call *native_call(struct frontend *frontend, const struct method *method,
                          struct admin_request *request, const struct native_options *options,
                          const struct sink *sink, void *client)
 {
-    struct call *call = call_new(entrance, method, sink, client);
+    struct call *call = call_new(frontend, method, sink, client);
     struct native *own = call_own(call, sizeof *own, done);
 
     own->request = admin_request_take(request);

@@ -49,7 +49,7 @@ struct native_options { /* what the admin protocol has no field for */
  * of its operation (request.h), and the call takes over its blobs. The sink gets each answer as a
  * struct buf, and each message as a struct native_news. After a get or a put, the call's
  * `result.revision` is the mod_revision of the key. */
-struct call *native_call(struct entrance *entrance, const struct method *method,
+struct call *native_call(struct frontend *frontend, const struct method *method,
                          struct admin_request *request, const struct native_options *options,
                          const struct sink *sink, void *client);
 

@@ -23,7 +23,7 @@ static void refuse_compacted(struct call *call)
                    "%" PRIu64 ": list the keys again, and watch --after the revision of that list",
                    watch_revision(call->watches->open) + 1, oldest);
     buf_printf(json, "{\"oldest_revision\":%" PRIu64 "}", oldest);
-    call->entrance->watches_cancelled++;
+    call->frontend->watches_cancelled++;
     call_end(call,
              &(struct call_error){.code = -RD_ECOMPACTED, .why = call->why, .json = buf_str(json)});
 }
@@ -76,7 +76,7 @@ static void follow(struct call *call)
         refuse_compacted(call);
     } else if (found != WATCH_IDLE && revision < state_revision(call_state(call))) {
         call_yield(call, follow);
-    } else if (call->entrance->is_draining) {
+    } else if (call->frontend->is_draining) {
         native_beat(call, revision);
         call_reply(call, NULL);
     } else {

@@ -78,8 +78,8 @@ extern const struct admin_command admin_native_commands[];
 
 struct admin_ops {
     void *server;
-    /* from admin_add_entrance(), for the commands that the call engine runs */
-    struct entrance *entrance;
+    /* from admin_add_frontend(), for the commands that the call engine runs */
+    struct frontend *frontend;
     struct owners *owners;                     /* for requests that name a control group */
     const struct admin_command *const *tables; /* NULL-terminated */
     /* Returns true if this client (admin_call_client()) has a claim that it has not released
@@ -100,7 +100,7 @@ struct admin_config {
 };
 
 uint32_t admin_watches_max(const struct admin_config *config);
-struct entrance *admin_add_entrance(struct calls *calls, uint32_t watches_max);
+struct frontend *admin_add_frontend(struct calls *calls, uint32_t watches_max);
 
 /* Starts listening on the admin socket, and replaces a stale socket file. Returns 0, or -RD_ECONFIG
  * after logging the reason: the path is too long, the directory is missing, or another raftd

@@ -65,8 +65,8 @@ static void raise_level(struct api *a)
     static const struct sink sink = {.end = raise_ended, .cut = raise_was_cut};
 
     a->raise_at = UINT64_MAX;
-    if (!a->shared.entrance->is_draining) {
-        calls_start(call_new(a->shared.entrance, &method, &sink, a));
+    if (!a->shared.frontend->is_draining) {
+        calls_start(call_new(a->shared.frontend, &method, &sink, a));
     }
 }
 
@@ -110,7 +110,7 @@ bool api_set_users(struct api *a, struct users *users)
     users_free(a->shared.users);
     a->shared.users = users;
     a->etcd.has_users = users;
-    a->shared.entrance->users = users_all(users, &a->shared.entrance->users_count);
+    a->shared.frontend->users = users_all(users, &a->shared.frontend->users_count);
     return !is_same;
 }
 
@@ -169,7 +169,7 @@ static uint32_t set_limits(struct api *a, const struct api_config *port)
     limits[LIMIT_CONNECTIONS].name = "connections";
     limits[LIMIT_STREAMS] = (struct client_limit){"streams", raise_streams, port->streams_max, 0};
     limits[LIMIT_WATCHES] =
-        (struct client_limit){"watches", raise_streams, a->shared.entrance->watches.max, 0};
+        (struct client_limit){"watches", raise_streams, a->shared.frontend->watches.max, 0};
     limits[LIMIT_MEMORY] = (struct client_limit){
         "memory", "find the clients that send or leave unread so much", HTTP_MEMORY_MAX, 0};
     a->sockets = sockets - overflow;
@@ -187,7 +187,7 @@ void api_lend_descriptors(struct api *a, uint64_t count)
  * gRPC retry, and often report nothing. */
 static void note_limits(struct api *a)
 {
-    struct entrance *port = a->shared.entrance;
+    struct frontend *port = a->shared.frontend;
     const mono_ms now = port->calls->now;
 
     port->has_reached[LIMIT_CONNECTIONS] |= http_server_is_full(a->shared.server);
@@ -251,7 +251,7 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
              struct api **out)
 {
     struct api *a = mem_alloc(sizeof *a);
-    const struct entrance entrance = {
+    const struct frontend frontend = {
         .held.max = config->streams_max,
         .watches.max = max_u32(WATCHES_PER_STREAM * config->streams_max, WATCHES_MIN),
         .too_many = "too many streams are open: try again, or raise [api] max_streams",
@@ -259,7 +259,7 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
 
     *a = (struct api){
         .shared = {.calls = calls,
-                   .entrance = calls_add_entrance(calls, &entrance),
+                   .frontend = calls_add_frontend(calls, &frontend),
                    .users = config->users,
                    .owners = config->owners,
                    .stats = &a->stats,
@@ -272,10 +272,10 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
         TAILQ_INIT(&a->fresh[lane]);
     }
     if (config->users) {
-        a->shared.entrance->users = users_all(config->users, &a->shared.entrance->users_count);
+        a->shared.frontend->users = users_all(config->users, &a->shared.frontend->users_count);
     }
     a->grpc = grpc_open(
-        &(struct grpc_config){a->shared.entrance, config->owners, &a->shared.users, &a->stats});
+        &(struct grpc_config){a->shared.frontend, config->owners, &a->shared.users, &a->stats});
     int code = open_server(a, base, config);
     if (code) {
         api_close(a);
@@ -318,7 +318,7 @@ void api_set_tls(struct api *a, struct tls_context *tls)
 
 void api_drain(struct api *a)
 {
-    calls_drain(a->shared.entrance);
+    calls_drain(a->shared.frontend);
     grpc_review(a->grpc);
     http_server_drain(a->shared.server);
 }
@@ -334,13 +334,13 @@ void api_take(struct api *a)
 {
     mono_ms now = a->shared.calls->now;
 
-    a->shared.entrance->is_resting =
+    a->shared.frontend->is_resting =
         now < a->rest_ends && http_server_needs_turns(a->shared.server);
     if (now >= a->raise_at) {
         raise_level(a);
     }
     exchanges_send(&a->shared);
-    for (enum lane lane = 0; lane < entrance_lanes(a->shared.entrance); lane++) {
+    for (enum lane lane = 0; lane < frontend_lanes(a->shared.frontend); lane++) {
         struct share share = {0};
 
         while (!TAILQ_EMPTY(&a->fresh[lane]) && share_take(a->shared.calls, &share)) {
@@ -358,10 +358,10 @@ void api_turn(struct api *a)
         mem_cache_done(&a->shared.blocks);
     }
     note_limits(a);
-    etcd_health_turn(a->shared.entrance);
+    etcd_health_turn(a->shared.frontend);
     grpc_turn(a->grpc);
     http_server_turn(a->shared.server, now);
-    if (!a->shared.entrance->is_resting) {
+    if (!a->shared.frontend->is_resting) {
         mono_ms end = mono_now_ms();
 
         a->rest_ends = end + min_u64(end - now, REST_MAX_MS);
@@ -384,8 +384,8 @@ void api_stats_get(const struct api *a, struct api_stats *out)
     out->http.requests += a->stats.http.requests;
     out->http.refused += a->stats.http.refused;
     out->http.cut_off += a->stats.http.cut_off;
-    out->http.watchers = a->shared.entrance->held.count;
-    out->watches_cancelled = a->shared.entrance->watches_cancelled;
+    out->http.watchers = a->shared.frontend->held.count;
+    out->watches_cancelled = a->shared.frontend->watches_cancelled;
 }
 
 void api_each_method(api_method_cb *cb, void *arg)

@@ -20,7 +20,7 @@ TAILQ_HEAD(exchanges, exchange);
 struct exchange_shared { /* what all exchanges of the port share */
     struct http_server *server;
     struct calls *calls;
-    struct entrance *entrance;
+    struct frontend *frontend;
     struct users *users; /* NULL if no credentials are needed */
     struct owners *owners;
     struct api_stats *stats;
@@ -121,7 +121,7 @@ bool v1_refuse_verb(struct exchange *x);
 /* Answers a request for /v1/openapi.json. Returns false, and sends nothing, for any other
  * request. */
 bool v1_send_document(struct exchange *x);
-void v1_start(struct entrance *entrance, struct exchange *x, const struct user *user);
+void v1_start(struct frontend *frontend, struct exchange *x, const struct user *user);
 
 /* v1_reply.c */
 extern const struct sink exchange_v1;

@@ -160,7 +160,7 @@ static void start(struct exchange *x, const struct sink *sink, request_reader *r
         const bool moves = x->method->flags & (ETCD_RENEWS | ETCD_REVOKES) && moves_on(x);
 
         x->call =
-            call_new(x->shared->entrance, etcd_admit(x->shared->calls, x->method, moves), sink, x);
+            call_new(x->shared->frontend, etcd_admit(x->shared->calls, x->method, moves), sink, x);
         x->call->moves_on = moves;
         feed(x->call, &requests);
         exchange_start(x, user);
@@ -186,7 +186,7 @@ static void serve_v1(struct exchange *x)
 
     if (v1_find(x->request)) {
         if (identify(x, &exchange_v1, &user)) {
-            v1_start(x->shared->entrance, x, user);
+            v1_start(x->shared->frontend, x, user);
         }
     } else if (!v1_refuse_verb(x)) {
         refuse(x, &exchange_v1, ETCD_NO_PATH);

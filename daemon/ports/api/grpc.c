@@ -11,10 +11,10 @@ static const struct share share_of_ends = {.more_steps = 3 * SHARE_STEPS};
 struct grpc *grpc_open(const struct grpc_config *config)
 {
     struct grpc *g = mem_alloc(sizeof *g);
-    uint32_t streams = 2 * config->entrance->held.max; /* keepalives need streams, too */
+    uint32_t streams = 2 * config->frontend->held.max; /* keepalives need streams, too */
 
     *g = (struct grpc){.config = *config,
-                       .calls = config->entrance->calls,
+                       .calls = config->frontend->calls,
                        .streams_max = max_u32(streams, GRPC_STREAMS_MIN)};
     for (enum lane lane = 0; lane < LANES; lane++) {
         TAILQ_INIT(&g->unread[lane]);
@@ -54,7 +54,7 @@ void grpc_take(struct grpc *g)
             session_read(TAILQ_FIRST(&g->unread[lane]));
         }
     }
-    for (enum lane lane = 0; lane < entrance_lanes(g->config.entrance); lane++) {
+    for (enum lane lane = 0; lane < frontend_lanes(g->config.frontend); lane++) {
         struct share share = {0};
         struct rpc *r;
 
@@ -87,7 +87,7 @@ static mono_ms reader_timeout_ms(const struct rpc *r)
 {
     const struct grpc *g = r->session->grpc;
 
-    if (grpc_is_crowded(g, FLOW_OUT) || g->config.entrance->is_draining) {
+    if (grpc_is_crowded(g, FLOW_OUT) || g->config.frontend->is_draining) {
         return HTTP_CROWDED_MS;
     }
     return r->has_status ? HTTP_STALL_MS : UINT64_MAX;
@@ -101,12 +101,12 @@ static bool waits_for_turn(const struct rpc *r)
     const struct session *s = r->session;
 
     return s->has_sent && nghttp2_session_get_stream_remote_window_size(s->h2, r->id) > 0 &&
-           (s->grpc->config.entrance->is_draining || !grpc_is_crowded(s->grpc, FLOW_OUT));
+           (s->grpc->config.frontend->is_draining || !grpc_is_crowded(s->grpc, FLOW_OUT));
 }
 
 static void cut_slow_writer(struct rpc *r)
 {
-    rpc_cut(r, r->session->grpc->config.entrance->is_draining
+    rpc_cut(r, r->session->grpc->config.frontend->is_draining
                    ? calls_stop_error(false)->why
                    : "the request was not complete within 10 s: send it again");
 }
@@ -136,7 +136,7 @@ static void end_within(struct share *ends, struct rpc *r, void (*end)(struct rpc
 static bool sweep_rpc(struct rpc *r, struct share *ends)
 {
     const struct grpc *g = r->session->grpc;
-    bool is_stopping = g->config.entrance->is_draining;
+    bool is_stopping = g->config.frontend->is_draining;
     bool has_unsent = !STAILQ_EMPTY(&r->out) || (r->has_status && r->has_headers);
 
     if (r->deadline && !r->has_status && g->calls->now >= r->deadline) {
@@ -163,7 +163,7 @@ static void sweep(struct session *s, struct share *ends)
         s->farewell = NOTIFIED;
         s->farewell_at = 0;
     }
-    if (g->calls->now >= s->farewell_at || (g->config.entrance->is_draining && !s->farewell)) {
+    if (g->calls->now >= s->farewell_at || (g->config.frontend->is_draining && !s->farewell)) {
         session_advance(s);
     }
     TAILQ_FOREACH (r, &s->streams, link) {

@@ -23,7 +23,7 @@ enum {
 struct grpc;
 
 struct grpc_config { /* everything is borrowed */
-    struct entrance *entrance;
+    struct frontend *frontend;
     struct owners *owners;
     struct users *const *users; /* points to NULL if no credentials are needed */
     struct api_stats *stats;

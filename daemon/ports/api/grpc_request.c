@@ -247,7 +247,7 @@ static void new_call(struct rpc *r, const struct user *user)
 {
     const struct grpc_config *config = &r->session->grpc->config;
 
-    r->call = call_new(config->entrance, &r->method->method, &rpc_sink, r);
+    r->call = call_new(config->frontend, &r->method->method, &rpc_sink, r);
     r->call->user = user;
     r->call->is_duplex = true;
     r->call->wants_leader = r->wants_leader;

@@ -366,7 +366,7 @@ static int read_request(const struct route *route, struct exchange *x, struct v1
     return wrong ? v1_query_refuse(out, -RD_EINVALID, "%s", wrong) : code;
 }
 
-void v1_start(struct entrance *entrance, struct exchange *x, const struct user *user)
+void v1_start(struct frontend *frontend, struct exchange *x, const struct user *user)
 {
     struct v1_query query = {.request.progress = true,
                              .options = {.beat_ms = BEAT_MS, .is_http = true}};
@@ -381,7 +381,7 @@ void v1_start(struct entrance *entrance, struct exchange *x, const struct user *
     if (code) {
         exchange_v1.end(x, NULL, &(struct call_error){.code = code, .why = query.why});
     } else {
-        x->call = native_call(entrance, method, &query.request, &query.options, &exchange_v1, x);
+        x->call = native_call(frontend, method, &query.request, &query.options, &exchange_v1, x);
         x->call->needs_level_2 = true; /* even for a stale read: the node may have no data yet */
         exchange_start(x, user);
     }

@@ -52,7 +52,7 @@ struct group {
 };
 
 struct owners {
-    struct entrance *entrance;
+    struct frontend *frontend;
     const char *mount; /* NULL if cgroup2 is not mounted */
     int epoll;         /* libevent has no EPOLLPRI */
     LIST_HEAD(, group) groups;
@@ -74,7 +74,7 @@ struct owners {
 
 static mono_ms now_of(const struct owners *o)
 {
-    return o->entrance->calls->now;
+    return o->frontend->calls->now;
 }
 
 /* ---- One group ---- */
@@ -429,7 +429,7 @@ static bool visit(struct group *g, bool is_tick)
     if (g->fate == ENDED && now_of(g->all) < g->revoke_at) {
         g->all->poll_at = mono_earlier(g->all->poll_at, g->revoke_at);
     } else if (g->fate == ENDED) {
-        revocations_start(g->all->entrance, owner, log_revoked);
+        revocations_start(g->all->frontend, owner, log_revoked);
         g->all->has_backlog = g->all->has_backlog || owner->ties_count > 0;
     }
     while (g->fate == DISMISSED && owner->ties_count > 0) {
@@ -448,7 +448,7 @@ static bool visit(struct group *g, bool is_tick)
 
 void owners_take(struct owners *o)
 {
-    struct calls *calls = o->entrance->calls;
+    struct calls *calls = o->frontend->calls;
     bool is_tick = calls->now >= o->tick_at, is_busy = false;
 
     if (o->is_woken) {
@@ -472,7 +472,7 @@ void owners_take(struct owners *o)
 
 mono_ms owners_due(const struct owners *o)
 {
-    if (o->has_backlog && o->entrance->calls->ties.revoking < REVOCATIONS_MAX) {
+    if (o->has_backlog && o->frontend->calls->ties.revoking < REVOCATIONS_MAX) {
         return now_of(o);
     }
     return o->count ? mono_earlier(o->tick_at, o->poll_at) : UINT64_MAX;
@@ -490,11 +490,11 @@ void owners_wake(struct owners *o)
 
 /* ---- Opening and closing ---- */
 
-struct owners *owners_open(struct entrance *entrance)
+struct owners *owners_open(struct frontend *frontend)
 {
     struct owners *o = mem_alloc(sizeof *o);
 
-    *o = (struct owners){.entrance = entrance,
+    *o = (struct owners){.frontend = frontend,
                          .mount = cgroup_mount(),
                          .epoll = epoll_create1(EPOLL_CLOEXEC),
                          .descriptors = UINT64_MAX,

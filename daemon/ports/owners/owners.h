@@ -28,9 +28,9 @@ struct origin {      /* what is known about the client of one connection; all ze
     struct tcp_end end;
 };
 
-/* Creates the watcher of control groups. It revokes leases through calls of `entrance`, which may
+/* Creates the watcher of control groups. It revokes leases through calls of `frontend`, which may
  * be NULL if only owners_trouble() is needed. */
-struct owners *owners_open(struct entrance *entrance);
+struct owners *owners_open(struct frontend *frontend);
 /* Stops watching all groups, and frees `o`, which may be NULL. */
 void owners_close(struct owners *o);
 /* Sets how many groups may be watched, from the limit of sidecars and the process's limit of open

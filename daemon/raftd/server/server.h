@@ -161,7 +161,7 @@ struct server {
     struct node *node;
     struct net *net;
     struct calls calls;
-    struct entrance *socket; /* the call engine's front end for the admin socket */
+    struct frontend *socket; /* the call engine's front end for the admin socket */
     struct owners *owners;
     struct admin *admin;
     struct monitor *monitor;

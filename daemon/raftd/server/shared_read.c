@@ -41,7 +41,7 @@ static void end(void *shared_read, const void *answer, const struct call_error *
     (void)answer;
     c->ended = c->begun;
     if (error) {
-        c->failure = failure_text(c->entrance->calls, error->code);
+        c->failure = failure_text(c->frontend->calls, error->code);
     } else {
         c->succeeded = c->begun;
     }
@@ -64,15 +64,15 @@ void shared_read_ask(struct shared_read *c)
 
     if (needs_read(c)) {
         c->begun++;
-        calls_start(call_new(c->entrance, &method, &sink, c));
+        calls_start(call_new(c->frontend, &method, &sink, c));
     }
 }
 
 /* ---- Its clients ---- */
 
-void shared_read_init(struct shared_read *c, struct entrance *entrance, void *server)
+void shared_read_init(struct shared_read *c, struct frontend *frontend, void *server)
 {
-    *c = (struct shared_read){.entrance = entrance, .server = server};
+    *c = (struct shared_read){.frontend = frontend, .server = server};
     STAILQ_INIT(&c->waiters);
 }
 
@@ -99,7 +99,7 @@ void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client)
 
     c->wanted = c->begun + 1;
     *w = (struct shared_read_waiter){.read = c->wanted,
-                                     .until = c->entrance->calls->now + SHARED_READ_TIMEOUT_MS,
+                                     .until = c->frontend->calls->now + SHARED_READ_TIMEOUT_MS,
                                      .cb = cb,
                                      .client = client};
     STAILQ_INSERT_TAIL(&c->waiters, w, link);
@@ -117,7 +117,7 @@ static mono_ms first_due(const struct shared_read *c)
 
 void shared_read_answer(struct shared_read *c)
 {
-    for (int i = 0; i < SHARED_READ_ANSWERS_MAX && first_due(c) <= c->entrance->calls->now; i++) {
+    for (int i = 0; i < SHARED_READ_ANSWERS_MAX && first_due(c) <= c->frontend->calls->now; i++) {
         const struct shared_read_waiter w = take_first(c);
 
         w.cb(c->server, w.client,

@@ -22,14 +22,14 @@ enum {
 typedef void shared_read_cb(void *server, void *client, const char *unconfirmed);
 
 struct shared_read { /* set up by shared_read_init() */
-    struct entrance *entrance;
+    struct frontend *frontend;
     void *server;
     STAILQ_HEAD(, shared_read_waiter) waiters;
     uint64_t wanted, begun, ended, succeeded; /* sequence numbers of reads */
     const char *failure;                      /* why the last failed read has failed */
 };
 
-void shared_read_init(struct shared_read *c, struct entrance *entrance, void *server);
+void shared_read_init(struct shared_read *c, struct frontend *frontend, void *server);
 /* Frees the waiters without calling their callbacks. Call it after calls_done(). */
 void shared_read_done(struct shared_read *c);
 void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client);

@@ -34,11 +34,11 @@ void desk_open_engine(void **state, uint32_t voters, raft_id id)
 void desk_open(void **state, uint32_t voters, raft_id id)
 {
     desk_open_engine(state, voters, id);
-    struct entrance model = {
+    struct frontend model = {
         .held.max = DESK_HELD_MAX, .watches.max = DESK_WATCHES_MAX, .too_many = "too many"};
-    desk.port = calls_add_entrance(&desk.calls, &model);
+    desk.port = calls_add_frontend(&desk.calls, &model);
     model.keeps_order = true;
-    desk.socket = calls_add_entrance(&desk.calls, &model);
+    desk.socket = calls_add_frontend(&desk.calls, &model);
     desk_run(1);
 }
 
@@ -208,7 +208,7 @@ const char *desk_answer(struct client *c)
     return c->text;
 }
 
-void desk_native(struct client *c, struct entrance *e, enum native_op op, const char *key,
+void desk_native(struct client *c, struct frontend *e, enum native_op op, const char *key,
                  const char *value, struct admin_request request, uint64_t wait_ms)
 {
     request.key = key ? blob_copy(key, strlen(key)) : NULL;

@@ -24,7 +24,7 @@ extern struct desk {
     struct rig *rig;
     raft_id id;
     struct calls calls;
-    struct entrance *socket, *port;
+    struct frontend *socket, *port;
     uint64_t last_lease; /* ids are drawn in order */
     uint32_t ends;
     void (*take)(void), (*turn)(void); /* of a transport, before and after the calls; may be NULL */
@@ -50,7 +50,7 @@ const char *desk_answer(struct client *c); /* waits for it, and expects success 
 int desk_failure(struct client *c);        /* waits for the end, and returns its code */
 
 /* A request of native/. `key` and `value` may be NULL. */
-void desk_native(struct client *c, struct entrance *e, enum native_op op, const char *key,
+void desk_native(struct client *c, struct frontend *e, enum native_op op, const char *key,
                  const char *value, struct admin_request request, uint64_t wait_ms);
 void desk_put(const char *key, uint64_t lease); /* and waits */
 

@@ -19,7 +19,7 @@ static uint64_t new_lease(void)
 }
 
 /* The put and the revocation arrive in one turn. */
-static int put_then_revoke(struct entrance *e, struct client *put, struct client *revoke)
+static int put_then_revoke(struct frontend *e, struct client *put, struct client *revoke)
 {
     const struct admin_request leased = {.lease = new_lease()};
 
@@ -71,7 +71,7 @@ static void calls_are_counted_on_each_entrance(void **state)
     struct client c;
 
     desk_open(state, 1, 1);
-    for (struct entrance *e = desk.calls.entrances; e < desk.calls.entrances + 2; e++) {
+    for (struct frontend *e = desk.calls.entrances; e < desk.calls.entrances + 2; e++) {
         desk_native(&c, e, NATIVE_PUT, "k", "v", NONE, 0);
         (void)desk_answer(&c);
         desk_native(&c, e, NATIVE_GET, "other", NULL, NONE, 0);
@@ -103,7 +103,7 @@ static void without_a_quorum_only_a_call_with_a_timeout_waits(void **state)
     assert_string_equal(hurried.why, patient.why);
 }
 
-static void watch(struct client *c, struct entrance *e)
+static void watch(struct client *c, struct frontend *e)
 {
     desk_native(c, e, NATIVE_WATCH, "k", NULL, NONE, 0);
     desk_until(c->messages == 1);
