@@ -124,7 +124,7 @@ const struct option ctl_options[OPT_COUNT] = {
     [OPT_ADDRESS] = {"address", 0, OPTION_TEXT, "HOST:PORT", 0, 0, NULL,
                      "the address that other members connect to (default: as configured, or as "
                      "in the backup)"},
-    [OPT_FLOATING] = {"address", 0, OPTION_TEXT, "IP[/BITS][%IF]", 0, 0, NULL,
+    [OPT_VIP] = {"address", 0, OPTION_TEXT, "IP[/BITS][%IF]", 0, 0, NULL,
                       "a virtual IP, which this host has only while it holds the lock; "
                       "can be repeated. 'dev IF' and 'label LABEL' may follow it",
                       KEY_FIXED},
@@ -437,12 +437,12 @@ uint64_t options_number(const struct invocation *inv, enum option_id id, uint64_
 
 struct option_values *options_values(struct invocation *inv, enum option_id id)
 {
-    return id == OPT_FLOATING ? &inv->addresses : id == OPT_UNIT ? &inv->units : NULL;
+    return id == OPT_VIP ? &inv->addresses : id == OPT_UNIT ? &inv->units : NULL;
 }
 
 const char *options_text(const struct invocation *inv, enum option_id id, uint32_t number)
 {
-    if (id == OPT_FLOATING || id == OPT_UNIT) {
+    if (id == OPT_VIP || id == OPT_UNIT) {
         const struct option_values *values = id == OPT_UNIT ? &inv->units : &inv->addresses;
 
         return number < values->count ? values->text[number] : NULL;
@@ -723,7 +723,7 @@ static void check_complete(struct parser *p)
         MISTAKE(p, "a command is missing");
         return;
     }
-    const bool needs_one_less = inv->set[OPT_FLOATING] || inv->set[OPT_ATTACH] ||
+    const bool needs_one_less = inv->set[OPT_VIP] || inv->set[OPT_ATTACH] ||
                                 inv->set[OPT_UNIT] || inv->set[OPT_LOCK_FILE] ||
                                 inv->set[OPT_CLEAN_UP] || inv->set[OPT_RELOAD] ||
                                 inv->set[OPT_FREE_UNITS] || inv->set[OPT_FORGET];

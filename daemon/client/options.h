@@ -54,7 +54,7 @@ enum option_id {
     OPT_TERM,
     OPT_ID,
     OPT_ADDRESS,
-    OPT_FLOATING,
+    OPT_VIP,
     OPT_INTERFACE,
     OPT_UNIT,
     OPT_FORCE_UNMOUNT,

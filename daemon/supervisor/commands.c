@@ -397,7 +397,7 @@ static void find_warnings(struct holding *h, bool is_for_systemd)
 
     for (uint32_t i = 0; i < h->addresses.count; i++) {
         if (h->addresses.items[i].is_borrowed) {
-            lock_file_warn(inv, OPT_FLOATING, inv->addresses.line[i],
+            lock_file_warn(inv, OPT_VIP, inv->addresses.line[i],
                            "this host has the address already, so it stays outside the queue. "
                            "Stop and disable keepalived, or whatever else has added it");
         }

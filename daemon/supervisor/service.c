@@ -87,7 +87,7 @@ bool service_read_record(const struct service *s, struct invocation *inv)
 {
     static const struct command table[] = {
         {.name = "lock",
-         .options = {OPT_LEASE, OPT_FENCE, OPT_TTL, OPT_FLOATING, OPT_UNIT, OPT_FORCE_UNMOUNT,
+         .options = {OPT_LEASE, OPT_FENCE, OPT_TTL, OPT_VIP, OPT_UNIT, OPT_FORCE_UNMOUNT,
                      OPT_NOTIFY, OPT_NOTIFY_TIMEOUT}},
         {0}};
     static struct buf text; /* `inv` points into these two after the call */

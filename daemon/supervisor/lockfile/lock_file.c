@@ -162,7 +162,7 @@ static int take_list(struct invocation *inv, enum option_id id, char *list, uint
         struct buf text = BUF_INIT;
 
         buf_put_str(&text, item ? typed_read(item, TYPED_WORD, NULL) : "");
-        item = id == OPT_FLOATING ? join_names(&text, &rest) : strtok_r(NULL, SEPARATORS, &rest);
+        item = id == OPT_VIP ? join_names(&text, &rest) : strtok_r(NULL, SEPARATORS, &rest);
         code = options_take(inv, id, keep(buf_str(&text)), line, e);
         buf_done(&text);
     } while (code == 0 && item);

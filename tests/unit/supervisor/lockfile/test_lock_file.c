@@ -96,7 +96,7 @@ static void the_command_line_repeats_addresses_and_units(void **state)
                      0);
     assert_int_equal(inv.addresses.count, 2);
     assert_string_equal(inv.addresses.text[1], "fd00::1%eth1");
-    assert_string_equal(inv.text[OPT_FLOATING], "10.0.0.1");
+    assert_string_equal(inv.text[OPT_VIP], "10.0.0.1");
     assert_int_equal(inv.units.count, 2);
     assert_int_equal(parse("lock db --clean-up --ready '\"a\" # b' --notify ' n ; m'"), 0);
     assert_string_equal(inv.text[OPT_READY], "\"a\" # b");
@@ -115,7 +115,7 @@ static void reads_a_file_as_people_save_it(void **state)
          "UNIT: 'a.mount b.service'\r\nunit=c\r\n\tcheck_interval = \"3s\" ; often\r\n"
          "force = Yes\r\nvalue = node #1\r\nsocket = /run/a b # here");
     assert_int_equal(inv.addresses.count, 2);
-    assert_string_equal(inv.text[OPT_FLOATING], "10.0.0.1/24");
+    assert_string_equal(inv.text[OPT_VIP], "10.0.0.1/24");
     assert_string_equal(inv.addresses.text[1], "fd00::1%eth1");
     assert_int_equal(inv.units.count, 3);
     assert_string_equal(inv.units.text[1], "b.service");
@@ -128,7 +128,7 @@ static void reads_a_file_as_people_save_it(void **state)
     good("force = no\n");
     assert_false(inv.set[OPT_FORCE]);
     good("");
-    assert_false(inv.set[OPT_FLOATING]);
+    assert_false(inv.set[OPT_VIP]);
 }
 
 static void scripts_reach_the_shell(void **state)
