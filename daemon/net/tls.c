@@ -69,21 +69,21 @@ void tls_allow_http2(struct tls *t)
 struct words {
     const char *plain;             /* the bytes are not TLS */
     const char *alpn;              /* TLS with another protocol inside */
-    const char *unknown_authority; /* the peer does not know the CA of our certificate */
+    const char *unknown_ca; /* the peer does not know the CA of our certificate */
     const char *bad_certificate;   /* the peer refuses our certificate; its reason follows */
 };
 
 static const struct words member_words = {
     .plain = "speaks no TLS; set [tls] there, or take it away here",
     .alpn = "speaks TLS, but not " TLS_ALPN,
-    .unknown_authority = "refuses our certificate: the CA that signed it is not in tls.ca there",
+    .unknown_ca = "refuses our certificate: the CA that signed it is not in tls.ca there",
     .bad_certificate = "refuses our certificate: ",
 };
 
 static const struct words client_words = {
     .plain = "speaks no TLS; write https:// there, or set https = no here",
     .alpn = "speaks TLS, but not " TLS_ALPN_WEB,
-    .unknown_authority = "refuses our certificate: it does not know the CA; give it tls.ca "
+    .unknown_ca = "refuses our certificate: it does not know the CA; give it tls.ca "
                          "(curl: --cacert)",
     .bad_certificate =
         "refuses our certificate; is the host name that it asked for in there? It says: ",
@@ -111,7 +111,7 @@ static raft_id id_in(const char *uri)
 /* Records that the peer's certificate is from an unknown CA, and returns -RD_ETLS. For a dialled
  * node the message has the certificate's name, because another id at a member's address reveals a
  * second cluster. */
-static int refuse_authority(struct tls *t)
+static int refuse_unknown_ca(struct tls *t)
 {
     STACK_OF(X509) *chain = t->end == TLS_DIALS ? SSL_get_peer_cert_chain(t->ssl) : NULL;
     char uri[TLS_URI_SIZE] = "";
@@ -141,7 +141,7 @@ static int refuse_certificate(struct tls *t, long error)
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-        return refuse_authority(t);
+        return refuse_unknown_ca(t);
     case X509_V_ERR_INVALID_PURPOSE:
         return refuse(t, "shows a certificate that is not for this end of a connection", "");
     default:
@@ -168,7 +168,7 @@ static int refused_by_alert(struct tls *t, int alert)
                       "");
     case SSL_AD_UNKNOWN_CA:
         t->foreign = t->end == TLS_ACCEPTS && has_protocol(t);
-        return refuse(t, words_of(t)->unknown_authority, "");
+        return refuse(t, words_of(t)->unknown_ca, "");
     case SSL_AD_CERTIFICATE_REQUIRED:
         return refuse(t, "refuses us: no certificate was shown", "");
     case SSL_AD_BAD_CERTIFICATE:

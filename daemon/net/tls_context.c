@@ -250,7 +250,7 @@ static int verify_chain(const SSL_CTX *ctx, X509 *cert, STACK_OF(X509) * chain, 
     return error;
 }
 
-static bool is_authority(const SSL_CTX *ctx, const X509 *cert)
+static bool is_trusted_ca(const SSL_CTX *ctx, const X509 *cert)
 {
     STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
     bool is_among = false;
@@ -274,7 +274,7 @@ bool tls_context_accepts(const struct tls_context *x, const SSL *ssl, enum tls_e
     for (int i = 0; is_intact && i < sk_X509_num(chain); i++) {
         const X509 *cert = sk_X509_value(chain, i);
         is_intact = tls_is_future(X509_get0_notAfter(cert)) &&
-                    (is_authority(ctx, cert) || !is_authority(SSL_get_SSL_CTX(ssl), cert));
+                    (is_trusted_ca(ctx, cert) || !is_trusted_ca(SSL_get_SSL_CTX(ssl), cert));
     }
     if (is_intact) {
         return true;
@@ -318,7 +318,7 @@ struct peer_tls tls_context_hello_info(const struct tls_context *x, int64_t now)
     } else if (now >= x->times.ca_until &&
                (x->times.cert_until == x->times.ca_until ||
                 (now < x->times.cert_until && tls_context_refused_now(x)))) {
-        info.fault = PEER_TLS_AUTHORITY_EXPIRED;
+        info.fault = PEER_TLS_CA_EXPIRED;
     } else if (now >= x->times.cert_until) {
         info.fault = PEER_TLS_EXPIRED;
     }

@@ -10,9 +10,9 @@
 
 /* ---- CAs ---- */
 
-uint64_t tls_authority_id(const X509 *authority)
+uint64_t tls_ca_id(const X509 *ca)
 {
-    const ASN1_BIT_STRING *key = X509_get0_pubkey_bitstr(authority);
+    const ASN1_BIT_STRING *key = X509_get0_pubkey_bitstr(ca);
 
     return hash64(0, ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key)) | 1;
 }
@@ -40,7 +40,7 @@ static X509_STORE *store_of(const struct tls_context *x, enum tls_file file)
 }
 
 /* Returns all CA certificates of one of the context's files. Free the result with free_all(). */
-static STACK_OF(X509) * authorities_in(const struct tls_context *x, enum tls_file file)
+static STACK_OF(X509) * cas_in(const struct tls_context *x, enum tls_file file)
 {
     STACK_OF(X509) *all = X509_STORE_get1_all_certs(store_of(x, file));
 
@@ -76,7 +76,7 @@ static void note_cert_times(struct tls_times *t, const X509 *cert)
     t->cert_until = until < t->cert_until ? until : t->cert_until;
 }
 
-static void note_authorities(struct tls_context *x, const STACK_OF(X509) * trusted)
+static void record_cas(struct tls_context *x, const STACK_OF(X509) * trusted)
 {
     for (int i = 0; i < sk_X509_num(trusted); i++) {
         const X509 *ca = sk_X509_value(trusted, i);
@@ -92,14 +92,14 @@ static void note_authorities(struct tls_context *x, const STACK_OF(X509) * trust
             x->times.last_ca_until = until;
         }
         if (sk_X509_num(trusted) <= PEER_TRUSTS_MAX) {
-            x->hello_info.trusts[i] = tls_authority_id(ca);
+            x->hello_info.trusts[i] = tls_ca_id(ca);
         }
     }
 }
 
 void tls_facts_note(struct tls_context *x)
 {
-    STACK_OF(X509) *trusted = authorities_in(x, TLS_CA), *chain = NULL;
+    STACK_OF(X509) *trusted = cas_in(x, TLS_CA), *chain = NULL;
     X509 *cert = SSL_CTX_get0_certificate(x->ctx);
 
     x->times = (struct tls_times){.cert_until = INT64_MAX, .ca_until = INT64_MAX};
@@ -108,10 +108,10 @@ void tls_facts_note(struct tls_context *x)
     for (int i = 0; i < sk_X509_num(chain); i++) {
         note_cert_times(&x->times, sk_X509_value(chain, i));
     }
-    note_authorities(x, trusted);
+    record_cas(x, trusted);
     const X509 *signer = tls_issuer_of(cert, chain);
     signer = signer ? signer : tls_issuer_of(cert, trusted);
-    x->hello_info.signer = signer ? tls_authority_id(signer) : 0;
+    x->hello_info.signer = signer ? tls_ca_id(signer) : 0;
     x->hello_info.valid_from = (uint64_t)x->times.cert_from;
     x->hello_info.valid_until = x->times.cert_until > 0 ? (uint64_t)x->times.cert_until : 0;
     free_all(trusted);
@@ -223,7 +223,7 @@ static void put_subject(const char *before, const X509 *cert, struct buf *out)
 
 bool tls_context_has_needless_root(const struct tls_context *x, enum tls_file file, struct buf *why)
 {
-    STACK_OF(X509) *all = authorities_in(x, file);
+    STACK_OF(X509) *all = cas_in(x, file);
     const X509 *root = NULL;
 
     for (int i = 0; !root && i < sk_X509_num(all); i++) {

@@ -10,7 +10,7 @@
 /* Each certificate in a file of CAs is trusted by itself, even an intermediate one. */
 #define TLS_TRUST_FLAGS X509_V_FLAG_PARTIAL_CHAIN
 
-uint64_t tls_authority_id(const X509 *authority); /* a hash of its public key; never 0 */
+uint64_t tls_ca_id(const X509 *ca); /* a hash of its public key; never 0 */
 /* Returns the certificate among `known` that has signed `cert` (borrowed), or NULL. */
 X509 *tls_issuer_of(X509 *cert, const STACK_OF(X509) * known);
 

@@ -127,8 +127,8 @@ static struct certificate_facts facts_of(const struct server *s)
 
     return (struct certificate_facts){.now = (int64_t)(mono_wall_ms() / 1000),
                                       .own = {times.cert_from, times.cert_until},
-                                      .first_authority = {times.ca_from, times.ca_until},
-                                      .last_authority = {times.last_ca_from, times.last_ca_until},
+                                      .first_ca = {times.ca_from, times.ca_until},
+                                      .last_ca = {times.last_ca_from, times.last_ca_until},
                                       .reloaded_until = s->cert_files.reloaded_until};
 }
 
@@ -142,10 +142,10 @@ static void report_expiry(struct server *s)
 {
     const struct certificate_facts f = facts_of(s);
     const struct certificate_verdict v = certificate_evaluate(&f);
-    struct buf own = BUF_INIT, authority = BUF_INIT;
+    struct buf own = BUF_INIT, ca = BUF_INIT;
 
-    if (v.is_last_day && f.last_authority.until <= f.own.until) {
-        put_end("its CA", f.last_authority.until, f.now, &own);
+    if (v.is_last_day && f.last_ca.until <= f.own.until) {
+        put_end("its CA", f.last_ca.until, f.now, &own);
     } else {
         put_end("its certificate", f.own.until, f.now, &own);
     }
@@ -153,13 +153,13 @@ static void report_expiry(struct server *s)
         buf_printf(&own, ". The new certificate %s, so raftd does not load it by itself",
                    s->cert_files.obstacle);
     }
-    put_end("a CA in its tls.ca", f.first_authority.until, f.now, &authority);
+    put_end("a CA in its tls.ca", f.first_ca.until, f.now, &ca);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_EXPIRES, v.expires ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_LAST_DAY, v.is_last_day ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_AUTHORITY_EXPIRES,
-                     v.authority_expires ? buf_str(&authority) : NULL);
+                     v.ca_expires ? buf_str(&ca) : NULL);
     buf_done(&own);
-    buf_done(&authority);
+    buf_done(&ca);
 }
 
 void raftd_cert_watch_turn(struct server *s)

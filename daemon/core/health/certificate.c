@@ -5,7 +5,7 @@
 enum {
     DAY_S = 24 * 60 * 60,
     RENEW_S = 14 * DAY_S,
-    AUTHORITY_S = 30 * DAY_S, /* changing the CA takes several steps on each member */
+    CA_WARNING_S = 30 * DAY_S, /* changing the CA takes several steps on each member */
     /* Agents usually renew a certificate when a half or a third of its lifetime is left, so the
      * thresholds are at most these fractions of the lifetime. raftd.rules.yml repeats the first. */
     WARNING_PART = 4,
@@ -33,14 +33,14 @@ bool certificate_is_due(struct certificate_dates dates, int64_t now)
 struct certificate_verdict certificate_evaluate(const struct certificate_facts *f)
 {
     const bool is_last_day = ends_within(f->own, f->now, DAY_S, CRITICAL_PART) ||
-                             ends_within(f->last_authority, f->now, DAY_S, CRITICAL_PART);
+                             ends_within(f->last_ca, f->now, DAY_S, CRITICAL_PART);
 
     return (struct certificate_verdict){
         .expires = certificate_is_due(f->own, f->now) && !is_last_day &&
                    f->reloaded_until <= f->own.until &&
-                   !certificate_is_due(f->first_authority, f->now),
+                   !certificate_is_due(f->first_ca, f->now),
         .is_last_day = is_last_day,
-        .authority_expires = ends_within(f->first_authority, f->now, AUTHORITY_S, WARNING_PART),
+        .ca_expires = ends_within(f->first_ca, f->now, CA_WARNING_S, WARNING_PART),
         .wants_successor = f->own.until - f->now < DAY_S,
     };
 }

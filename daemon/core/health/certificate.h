@@ -17,14 +17,14 @@ struct certificate_facts { /* about the certificates that are loaded */
     int64_t now;
     struct certificate_dates own;
     /* the CAs in tls.ca that expire first and last */
-    struct certificate_dates first_authority, last_authority;
+    struct certificate_dates first_ca, last_ca;
     int64_t reloaded_until; /* expiry of the certificate that a reload would load; 0 if none */
 };
 
 struct certificate_verdict {
     bool expires;     /* it expires soon, and a renewal is the next step */
     bool is_last_day; /* the certificate, or every CA, is in its last day or has expired */
-    bool authority_expires;
+    bool ca_expires;
     bool wants_successor; /* raftd should search for a new certificate to load by itself */
 };
 

@@ -36,7 +36,7 @@ static const char *tls_fault_text(const struct node *node, const struct node_mem
     static const char *const texts[PEER_TLS_FAULTS] = {
         [PEER_TLS_EXPIRED] = "its certificate has expired",
         [PEER_TLS_EARLY] = "its certificate is not valid yet by its clock",
-        [PEER_TLS_AUTHORITY_EXPIRED] = "its CA has expired",
+        [PEER_TLS_CA_EXPIRED] = "its CA has expired",
         [PEER_TLS_WRONG_CLOCK] = "its clock refuses the certificate of another member"};
 
     return m->answers ? texts[node_member_tls(node, m->id).fault] : NULL;

@@ -53,7 +53,7 @@ static bool set_host(struct dns_host *host, const char *text)
 
 /* Truncates a URL in place and returns its HOST or HOST:PORT, or NULL if the text is not a URL.
  * `*port` gets the default port of http or https, or else 0. */
-static char *authority_of(char *text, uint16_t *port)
+static char *host_part_of_url(char *text, uint16_t *port)
 {
     char *start = text + strspn(text, LETTERS DIGITS "+-.:");
 
@@ -100,16 +100,16 @@ static enum form parse(struct cursor value, struct dns_host *out)
         return FORM_OTHER;
     }
     memcpy(text, value.data, value.left);
-    char *authority = authority_of(text, &host.port);
-    if (!authority) {
+    char *url_host = host_part_of_url(text, &host.port);
+    if (!url_host) {
         text[strcspn(text, "/")] = 0; /* a path, or the length of a network's prefix */
     }
-    const char *name = split(authority ? authority : text, &host.port);
+    const char *name = split(url_host ? url_host : text, &host.port);
     if (!name || (name[0] ? !set_host(&host, name) : !host.port)) {
         return FORM_OTHER;
     }
     *out = host;
-    return authority || host.port || host.ip_size ? FORM_ADDRESS : FORM_BARE_NAME;
+    return url_host || host.port || host.ip_size ? FORM_ADDRESS : FORM_BARE_NAME;
 }
 
 /* Returns true if the host in a holder's value only stands for the holder's own member: it is

@@ -44,7 +44,7 @@ void take_out_report(struct take_out *t, uint32_t notices);
 void take_out_report_locks(struct take_out *t); /* Prints each lock whose message has changed. */
 /* Warns about the locks in whose queues a removed member still is. */
 void take_out_report_leftovers(struct take_out *t);
-void take_out_warn_of_authority(struct take_out *t);
+void take_out_warn_of_ca_key(struct take_out *t);
 void take_out_warn_of_last_copies(struct take_out *t);
 void take_out_warn_of_applications(struct take_out *t);
 void take_out_warn_of_unsteady(struct take_out *t);

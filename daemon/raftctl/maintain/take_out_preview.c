@@ -133,7 +133,7 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
     const bool is_silent = member && member->is_silent;
 
     assume_promotion(t);
-    take_out_warn_of_authority(t);
+    take_out_warn_of_ca_key(t);
     take_out_report(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
     take_out_warn_of_last_copies(t);
     take_out_warn_of_sites(t);

@@ -335,7 +335,7 @@ void take_out_report(struct take_out *t, uint32_t notices)
     }
 }
 
-void take_out_warn_of_authority(struct take_out *t)
+void take_out_warn_of_ca_key(struct take_out *t)
 {
     const struct invocation *inv = t->drain->inv;
     struct config *config = mem_zalloc(sizeof *config);
@@ -346,7 +346,7 @@ void take_out_warn_of_authority(struct take_out *t)
     if (t->machine.step == PLANNED_REMOVE && access(key, F_OK) == 0 &&
         config_load(node_config_path(inv), NULL, 0, config, &ignored, NULL) == 0 &&
         config->node_id == t->machine.member && config->node_id == t->cluster->self &&
-        authority_has_key(config->tls_ca, config->tls_cert, key)) {
+        ca_has_key(config->tls_ca, config->tls_cert, key)) {
         warn(t, json_sprintf("this host has the CA's key, which invite needs. Copy %s to "
                              "another member, and then delete it here",
                              key));

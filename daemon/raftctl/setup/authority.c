@@ -23,7 +23,7 @@ enum { CHAIN_MAX = 8, DAY_S = 24 * 3600 };
 
 static const time_t earliest_now = 1767225600; /* 2026-01-01. A clock before that is wrong */
 
-struct authority {
+struct ca {
     EVP_PKEY *key;
     STACK_OF(X509) * known; /* the certificates of `ca` and of the key's file */
     X509 *chain[CHAIN_MAX]; /* the key's certificate, then its issuers; borrowed from `known` */
@@ -53,7 +53,7 @@ struct extension {
 };
 
 /* Strict HTTPS clients need all of these extensions. */
-static const struct extension authority_extensions[] = {
+static const struct extension ca_extensions[] = {
     {NID_basic_constraints, "critical,CA:true"},
     {NID_key_usage, "critical,keyCertSign,cRLSign"},
     {NID_subject_key_identifier, "hash"},
@@ -116,7 +116,7 @@ static bool sign(X509 *cert, const struct extension *extensions, X509 *issuer, E
 
 /* Sets the subject of a new CA's certificate. The name has a random part, so that it differs from
  * that of the cluster's next CA. */
-static bool name_authority(X509 *cert, const char *cluster)
+static bool set_ca_subject(X509 *cert, const char *cluster)
 {
     uint32_t number = 0;
     char name[32];
@@ -136,7 +136,7 @@ static bool backdate(X509 *cert)
     return now_s() < earliest_now + DAY_S || ASN1_TIME_set(X509_getm_notBefore(cert), earliest_now);
 }
 
-void authority_warn_of_clock(const char *command)
+void ca_warn_of_clock(const char *command)
 {
     if (now_s() < earliest_now) {
         ctl_warn(command,
@@ -146,12 +146,12 @@ void authority_warn_of_clock(const char *command)
     }
 }
 
-int authority_make(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e)
+int ca_create(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e)
 {
     EVP_PKEY *pair = new_key();
     X509 *made = X509_new();
-    bool is_made = pair && made && begin(made, pair, AUTHORITY_DAYS) && backdate(made) &&
-                   name_authority(made, cluster) && sign(made, authority_extensions, made, pair);
+    bool is_made = pair && made && begin(made, pair, CA_DAYS) && backdate(made) &&
+                   set_ca_subject(made, cluster) && sign(made, ca_extensions, made, pair);
 
     if (is_made) {
         pem_put_certificate(made, cert);
@@ -172,7 +172,7 @@ static bool ends_before(const X509 *a, const X509 *b)
 /* Returns the known issuer of `cert`, or if `cert` is NULL, the CA certificate that matches the
  * key. Among several matches, it returns the one that is valid longest. Returns NULL if there is
  * none. */
-static X509 *find(const struct authority *a, X509 *cert)
+static X509 *find(const struct ca *a, X509 *cert)
 {
     X509 *best = NULL;
 
@@ -193,7 +193,7 @@ static bool is_root(X509 *cert)
     return X509_self_signed(cert, 0) == 1;
 }
 
-static void find_chain(struct authority *a)
+static void find_chain(struct ca *a)
 {
     for (X509 *ca = find(a, NULL); ca && a->chain_count < CHAIN_MAX;
          ca = is_root(ca) ? NULL : find(a, ca)) {
@@ -205,7 +205,7 @@ static void find_chain(struct authority *a)
     "If that is right, the CA has expired or was made with a wrong clock: replace it with "        \
     "raftctl new-authority"
 
-static int check_times(const struct authority *a, const char *key_path, struct ctl_error *e)
+static int check_times(const struct ca *a, const char *key_path, struct ctl_error *e)
 {
     for (uint32_t i = 0; i < a->chain_count; i++) {
         const ASN1_TIME *from = X509_get0_notBefore(a->chain[i]);
@@ -227,7 +227,7 @@ static int check_times(const struct authority *a, const char *key_path, struct c
     return 0;
 }
 
-static int take(struct authority *a, const char *ca_path, const struct buf *key,
+static int take(struct ca *a, const char *ca_path, const struct buf *key,
                 const char *key_path, struct ctl_error *e)
 {
     bool has_password = false;
@@ -265,15 +265,15 @@ static int take(struct authority *a, const char *ca_path, const struct buf *key,
     return check_times(a, key_path, e);
 }
 
-int authority_from(const struct buf *ca, const char *ca_path, const struct buf *key,
-                   const char *key_path, struct authority **out, struct ctl_error *e)
+int ca_from_pem(const struct buf *ca, const char *ca_path, const struct buf *key,
+                   const char *key_path, struct ca **out, struct ctl_error *e)
 {
-    struct authority *a = mem_zalloc(sizeof *a);
+    struct ca *a = mem_zalloc(sizeof *a);
 
     a->known = pem_certificates(ca);
     int code = take(a, ca_path, key, key_path, e);
     if (code) {
-        authority_free(a);
+        ca_free(a);
         return code;
     }
     *out = a;
@@ -291,7 +291,7 @@ static int read_file(const char *path, struct buf *out, struct ctl_error *e)
     return code ? ctl_fail(e, -RD_EINVALID, "%s cannot be read: %s", path, err_text(code)) : 0;
 }
 
-int authority_open(const struct authority_files *files, struct authority **out, struct ctl_error *e)
+int ca_open(const struct ca_files *files, struct ca **out, struct ctl_error *e)
 {
     struct buf ca = BUF_INIT, key = BUF_INIT;
     int code = read_file(files->key, &key, e);
@@ -302,30 +302,30 @@ int authority_open(const struct authority_files *files, struct authority **out, 
         /* errors are ignored: this may be the file that has to be renewed */
         (void)secret_read_file(files->cert, &key);
     }
-    code = code ? code : authority_from(&ca, files->ca, &key, files->key, out, e);
+    code = code ? code : ca_from_pem(&ca, files->ca, &key, files->key, out, e);
     secret_done(&ca);
     secret_done(&key);
     return code;
 }
 
-bool authority_has_key(const char *ca, const char *cert, const char *key)
+bool ca_has_key(const char *ca, const char *cert, const char *key)
 {
-    struct authority *a = NULL;
+    struct ca *a = NULL;
     struct ctl_error ignored;
     const bool has = pem_check_library(&ignored) == 0 &&
-                     authority_open(&(struct authority_files){ca, key, cert}, &a, &ignored) == 0;
+                     ca_open(&(struct ca_files){ca, key, cert}, &a, &ignored) == 0;
 
-    authority_free(a);
+    ca_free(a);
     return has;
 }
 
-uint64_t authority_added_last(const struct buf *ca, const struct buf *key)
+uint64_t ca_added_last(const struct buf *ca, const struct buf *key)
 {
     STACK_OF(X509) *all = pem_certificates(ca);
     EVP_PKEY *pair = pem_key(key, NULL);
     X509 *last = sk_X509_value(all, sk_X509_num(all) - 1);
     const bool fits = pair && last && is_root(last) && X509_check_private_key(last, pair) == 1;
-    const uint64_t id = fits ? tls_authority_id(last) : 0;
+    const uint64_t id = fits ? tls_ca_id(last) : 0;
 
     EVP_PKEY_free(pair);
     pem_free_certificates(all);
@@ -333,7 +333,7 @@ uint64_t authority_added_last(const struct buf *ca, const struct buf *key)
     return id;
 }
 
-void authority_free(struct authority *a)
+void ca_free(struct ca *a)
 {
     if (a) {
         EVP_PKEY_free(a->key);
@@ -343,7 +343,7 @@ void authority_free(struct authority *a)
     }
 }
 
-const struct buf *authority_trusted(const struct authority *a)
+const struct buf *ca_trusted_certificates(const struct ca *a)
 {
     return &a->trusted;
 }
@@ -419,7 +419,7 @@ static int add_hosts(GENERAL_NAMES *names, const char *list, struct ctl_error *e
     return 0;
 }
 
-static int add_names(GENERAL_NAMES *names, const struct authority_request *r, struct ctl_error *e)
+static int add_names(GENERAL_NAMES *names, const struct ca_request *r, struct ctl_error *e)
 {
     char prefix[TLS_URI_SIZE], uri[TLS_URI_SIZE + 16];
     struct host_port address;
@@ -439,11 +439,11 @@ static int add_names(GENERAL_NAMES *names, const struct authority_request *r, st
 
 /* ---- The certificate of a node ---- */
 
-static bool fill_node(const struct authority *a, const struct authority_request *r, X509 *cert,
+static bool fill_node(const struct ca *a, const struct ca_request *r, X509 *cert,
                       EVP_PKEY *key)
 {
     char name[32];
-    bool is_done = begin(cert, key, r->days ? r->days : AUTHORITY_NODE_DAYS);
+    bool is_done = begin(cert, key, r->days ? r->days : CA_NODE_DAYS);
 
     for (uint32_t i = 0; is_done && i < a->chain_count; i++) {
         is_done = !ends_before(a->chain[i], cert) ||
@@ -455,7 +455,7 @@ static bool fill_node(const struct authority *a, const struct authority_request 
            add_to_subject(cert, NID_commonName, name);
 }
 
-static int make_node(const struct authority *a, const struct authority_request *r,
+static int make_node(const struct ca *a, const struct ca_request *r,
                      GENERAL_NAMES *names, struct buf *cert, struct buf *key, struct ctl_error *e)
 {
     EVP_PKEY *pair = new_key();
@@ -476,7 +476,7 @@ static int make_node(const struct authority *a, const struct authority_request *
     return is_made ? 0 : fail_in_openssl("the certificate", e);
 }
 
-int authority_issue(const struct authority *a, const struct authority_request *request,
+int ca_issue(const struct ca *a, const struct ca_request *request,
                     struct buf *cert, struct buf *key, struct ctl_error *e)
 {
     const struct pem_node node = {cert, key, &a->trusted, request->cluster, request->id};

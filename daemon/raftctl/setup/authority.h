@@ -12,54 +12,54 @@
 #include "client/error.h"
 #include "raftctl/setup/certificate.h"
 
-enum { AUTHORITY_DAYS = 20 * 365 + 5, AUTHORITY_NODE_DAYS = 10 * 365 + 2 };
+enum { CA_DAYS = 20 * 365 + 5, CA_NODE_DAYS = 10 * 365 + 2 };
 
-struct authority;
+struct ca;
 
 /* Creates a new CA for the cluster, and appends its certificate and its key. */
-int authority_make(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e);
+int ca_create(const char *cluster, struct buf *cert, struct buf *key, struct ctl_error *e);
 
 /* Warns if the clock of this host cannot be right. */
-void authority_warn_of_clock(const char *command);
+void ca_warn_of_clock(const char *command);
 
-/* Returns the tls_authority_id() of the last certificate in `ca` if that is a root CA with this
+/* Returns the tls_ca_id() of the last certificate in `ca` if that is a root CA with this
  * key, and otherwise 0. */
-uint64_t authority_added_last(const struct buf *ca, const struct buf *key);
+uint64_t ca_added_last(const struct buf *ca, const struct buf *key);
 /* Returns true if the file `key` has the key of a valid CA from the files `ca` or `cert`, so that
  * `invite` could sign with it. */
-bool authority_has_key(const char *ca, const char *cert, const char *key);
+bool ca_has_key(const char *ca, const char *cert, const char *key);
 
-struct authority_files {
+struct ca_files {
     const char *ca;
     const char *key;  /* may be a pipe */
     const char *cert; /* this node's certificate, followed by intermediate CAs; or NULL */
 };
 
 /* Opens a CA for signing: reads its key, and finds the key's certificate in one of these files. */
-int authority_open(const struct authority_files *files, struct authority **out,
+int ca_open(const struct ca_files *files, struct ca **out,
                    struct ctl_error *e);
 /* Opens a CA for signing from PEM text in memory. The paths only appear in messages. */
-int authority_from(const struct buf *ca, const char *ca_path, const struct buf *key,
-                   const char *key_path, struct authority **out, struct ctl_error *e);
-void authority_free(struct authority *a); /* Frees the CA, which may be NULL. */
+int ca_from_pem(const struct buf *ca, const char *ca_path, const struct buf *key,
+                   const char *key_path, struct ca **out, struct ctl_error *e);
+void ca_free(struct ca *a); /* Frees the CA, which may be NULL. */
 
 /* Returns all certificates of the `ca` file, without any other text of that file. The CA owns the
  * result. */
-const struct buf *authority_trusted(const struct authority *a);
+const struct buf *ca_trusted_certificates(const struct ca *a);
 
-struct authority_request {
+struct ca_request {
     const char *cluster;
     uint32_t id;
     const char *name;    /* of the node; left out if it is NULL or not a valid host name */
     const char *address; /* HOST:PORT */
     const char *hosts;   /* of --host: names and IP addresses, with commas between them; or NULL */
     bool is_by_hand;     /* the node was set up without init or join: no TLS_PREPARED */
-    uint32_t days;       /* 0: AUTHORITY_NODE_DAYS. A certificate never outlives its CA */
+    uint32_t days;       /* 0: CA_NODE_DAYS. A certificate never outlives its CA */
 };
 
 /* Issues a node certificate, and appends it and its new key. Returns -RD_EUSAGE if `hosts` is not
  * valid. */
-int authority_issue(const struct authority *a, const struct authority_request *request,
+int ca_issue(const struct ca *a, const struct ca_request *request,
                     struct buf *cert, struct buf *key, struct ctl_error *e);
 
 #endif

@@ -63,7 +63,7 @@ struct issuers certificate_issuers(const struct buf *cert, const struct buf *ca,
         if (signer && found.count == 0) {
             pem_put_certificate(at, signer);
         }
-        found.ids[found.count++] = tls_authority_id(at);
+        found.ids[found.count++] = tls_ca_id(at);
         at = X509_self_signed(at, 0) == 1 ? NULL : at;
     }
     pem_free_certificates(known);

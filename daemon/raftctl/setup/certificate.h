@@ -21,7 +21,7 @@ bool certificate_is_signed_by(const struct buf *cert, const struct buf *ca);
 
 enum { ISSUERS_MAX = 8 };
 
-/* the tls_authority_id() of a certificate's signer, of the signer of that, and so on */
+/* the tls_ca_id() of a certificate's signer, of the signer of that, and so on */
 struct issuers {
     uint64_t ids[ISSUERS_MAX];
     uint32_t count;

@@ -78,7 +78,7 @@ const char join_details[] =
 const char join_examples[] = "  raftctl join && systemctl enable --now raftd\n"
                              "  raftctl join -c n2/raftd.conf < invitation.txt\n";
 
-const char new_authority_details[] =
+const char new_ca_details[] =
     "Run this on one member. It makes a CA, lets this member trust it, and prints the "
     "commands that bring it to all members. No step needs a restart. The key of the former "
     "CA is not needed; it is kept as ca.key.old1, or with a higher number. If an earlier "
@@ -87,5 +87,5 @@ const char new_authority_details[] =
     "In a cluster without TLS, this member gets its certificate at once. It talks without TLS to "
     "the members that have none, until the last step.";
 
-const char new_authority_examples[] = "  raftctl new-authority\n"
+const char new_ca_examples[] = "  raftctl new-authority\n"
                                       "  raftctl new-authority --name prod\n";

@@ -29,7 +29,7 @@ struct init {
     char address[UNITS_ADDRESS_SIZE];
     struct site_node node;
     const char *ca_key_path;
-    bool keeps_authority; /* the CA of an interrupted command is reused */
+    bool keeps_ca; /* the CA of an interrupted command is reused */
     struct buf ca, ca_key, cert, key;
 };
 
@@ -135,18 +135,18 @@ static int check_identity(const struct site *s, struct ctl_error *e)
 
 /* Creates a new CA, or reopens that of an interrupted `init`. ca.crt is written before its key, so
  * a key that was left behind always has its certificate. */
-static int open_authority(struct init *i, struct authority **out, struct ctl_error *e)
+static int open_ca(struct init *i, struct ca **out, struct ctl_error *e)
 {
     const struct site *s = i->site;
-    const struct authority_files files = {.ca = s->files[SITE_CA], .key = i->ca_key_path};
+    const struct ca_files files = {.ca = s->files[SITE_CA], .key = i->ca_key_path};
 
     if (site_uses(s, i->ca_key_path)) {
         return ctl_fail(e, -RD_EUSAGE, "--ca-key: raftd uses %s. Name a file elsewhere",
                         i->ca_key_path);
     }
     if (access(i->ca_key_path, F_OK) == 0) {
-        i->keeps_authority = s->is_unfinished && authority_open(&files, out, e) == 0;
-        return i->keeps_authority ? 0
+        i->keeps_ca = s->is_unfinished && ca_open(&files, out, e) == 0;
+        return i->keeps_ca ? 0
                                   : ctl_fail(e, -RD_ENOT_EMPTY,
                                              "%s exists, and init does not overwrite the key of a "
                                              "CA. Move it away, or name a new file with "
@@ -154,25 +154,25 @@ static int open_authority(struct init *i, struct authority **out, struct ctl_err
                                              i->ca_key_path);
     }
     int code = place_check(i->ca_key_path, e);
-    authority_warn_of_clock("init");
-    code = code ? code : authority_make(i->node.cluster, &i->ca, &i->ca_key, e);
+    ca_warn_of_clock("init");
+    code = code ? code : ca_create(i->node.cluster, &i->ca, &i->ca_key, e);
     return code ? code
-                : authority_from(&i->ca, s->files[SITE_CA], &i->ca_key, i->ca_key_path, out, e);
+                : ca_from_pem(&i->ca, s->files[SITE_CA], &i->ca_key, i->ca_key_path, out, e);
 }
 
 static int issue(struct init *i, struct ctl_error *e)
 {
-    const struct authority_request request = {.cluster = i->node.cluster,
+    const struct ca_request request = {.cluster = i->node.cluster,
                                               .id = i->node.id,
                                               .name = i->site->plan.config.node_name,
                                               .address = i->address,
                                               .hosts = i->inv->text[OPT_HOST],
                                               .days = (uint32_t)i->inv->number[OPT_DAYS]};
-    struct authority *authority = NULL;
-    int code = open_authority(i, &authority, e);
+    struct ca *ca = NULL;
+    int code = open_ca(i, &ca, e);
 
-    code = code ? code : authority_issue(authority, &request, &i->cert, &i->key, e);
-    authority_free(authority);
+    code = code ? code : ca_issue(ca, &request, &i->cert, &i->key, e);
+    ca_free(ca);
     return code;
 }
 
@@ -187,7 +187,7 @@ static int write_all(struct init *i, struct ctl_error *e)
     struct site *s = i->site;
     int code = site_begin(s, "init", e);
 
-    if (!i->keeps_authority) {
+    if (!i->keeps_ca) {
         code = code ? code : site_write(s, SITE_CA, &i->ca, e);
         code = code ? code : place_write(i->ca_key_path, &ca_key, e);
     }

@@ -167,7 +167,7 @@ static bool has_former_node(const struct join *j)
     return s->has_tls && (s->is_unfinished || certified_id(j) || (was_reset(s) && j->cert.size));
 }
 
-static bool has_other_authority(const struct join *j)
+static bool has_other_ca(const struct join *j)
 {
     return j->ca.size && !certificate_is_signed_by(&j->in->cert, &j->ca);
 }
@@ -179,7 +179,7 @@ static int check_files(const struct join *j, struct ctl_error *e)
                                  : site_has(s, SITE_KEY) ? SITE_KEY
                                                          : SITE_CA;
 
-    if (s->is_unfinished || j->node.replaces || (found == SITE_CA && !has_other_authority(j))) {
+    if (s->is_unfinished || j->node.replaces || (found == SITE_CA && !has_other_ca(j))) {
         return 0;
     }
     return ctl_fail(
@@ -312,7 +312,7 @@ static void plan_shared(const struct join *j)
  * files are those of another cluster. */
 static int set_aside(const struct join *j, struct ctl_error *e)
 {
-    const bool is_all = has_other_authority(j);
+    const bool is_all = has_other_ca(j);
     int code = 0;
 
     for (size_t f = is_all ? SITE_CA_KEY : SITE_CA; code == 0 && f <= SITE_CA; f++) {

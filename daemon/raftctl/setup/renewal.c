@@ -213,7 +213,7 @@ static int renew(const struct renewal *r, struct ctl_error *e)
     return code ? code : write_files(r, e);
 }
 
-static int write_authorities(const struct renewal *r, const struct buf *before, struct ctl_error *e)
+static int write_ca_file(const struct renewal *r, const struct buf *before, struct ctl_error *e)
 {
     struct buf all = BUF_INIT;
     const struct place_content content = {
@@ -235,7 +235,7 @@ static int trust(const struct renewal *r, struct ctl_error *e)
         return 0;
     }
     const int code = check_address(r, e);
-    return code ? code : write_authorities(r, &r->ca, e);
+    return code ? code : write_ca_file(r, &r->ca, e);
 }
 
 static int require_tls(const struct renewal *r, struct ctl_error *e)
@@ -269,7 +269,7 @@ static int trust_only(const struct renewal *r, struct ctl_error *e)
         return refuse_without_certificate(r, e);
     }
     int code = checks_others(r) ? trust_check_renewed(r->ctl, &r->issuers, e) : 0;
-    code = code ? code : write_authorities(r, NULL, e);
+    code = code ? code : write_ca_file(r, NULL, e);
     return code || !r->config.tls_optional ? code : require_tls(r, e);
 }
 

@@ -14,8 +14,8 @@ static struct certificate_facts with_left(int64_t left)
 {
     return (struct certificate_facts){.now = NOW,
                                       .own = {NOW - YEAR, NOW + left},
-                                      .first_authority = {NOW - YEAR, NOW + YEAR},
-                                      .last_authority = {NOW - YEAR, NOW + YEAR}};
+                                      .first_ca = {NOW - YEAR, NOW + YEAR},
+                                      .last_ca = {NOW - YEAR, NOW + YEAR}};
 }
 
 static void expect(struct certificate_facts f, struct certificate_verdict wanted)
@@ -59,13 +59,13 @@ static void test_a_short_lived_ca_hides_no_renewal(void **state)
     struct certificate_facts f = with_left(5 * DAY);
 
     (void)state;
-    f.first_authority = f.last_authority =
+    f.first_ca = f.last_ca =
         (struct certificate_dates){NOW - 18 * HOUR, NOW + 6 * HOUR};
     EXPECT(f, .expires = true);
     f.now++;
-    EXPECT(f, .authority_expires = true);
+    EXPECT(f, .ca_expires = true);
     f.now += 4 * HOUR;
-    EXPECT(f, .authority_expires = true, .is_last_day = true);
+    EXPECT(f, .ca_expires = true, .is_last_day = true);
 }
 
 static void test_no_renewal_is_advised_beside_a_later_certificate(void **state)
@@ -84,14 +84,14 @@ static void test_authorities(void **state)
     struct certificate_facts f = with_left(5 * DAY);
 
     (void)state;
-    f.first_authority.until = NOW + 30 * DAY;
+    f.first_ca.until = NOW + 30 * DAY;
     EXPECT(f, .expires = true);
-    f.first_authority.until--;
-    EXPECT(f, .expires = true, .authority_expires = true);
-    f.first_authority.until = NOW + HOUR;
-    EXPECT(f, .authority_expires = true);
-    f.last_authority.until = NOW + HOUR;
-    EXPECT(f, .authority_expires = true, .is_last_day = true);
+    f.first_ca.until--;
+    EXPECT(f, .expires = true, .ca_expires = true);
+    f.first_ca.until = NOW + HOUR;
+    EXPECT(f, .ca_expires = true);
+    f.last_ca.until = NOW + HOUR;
+    EXPECT(f, .ca_expires = true, .is_last_day = true);
 }
 
 static void test_successors(void **state)

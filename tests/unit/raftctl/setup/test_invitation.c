@@ -15,7 +15,7 @@
 
 #define HEAD "raftd_invite_1_"
 
-static struct authority *authority;
+static struct ca *authority;
 static struct invitation sample = {.cluster = "prod 1",
                                    .id = 123456,
                                    .name = "web2",
@@ -29,10 +29,10 @@ static struct ctl_error error;
 
 static int issue(const char *hosts, struct buf *cert, struct buf *key)
 {
-    const struct authority_request request = {
+    const struct ca_request request = {
         sample.cluster, sample.id, sample.name, sample.address, hosts, false, 0};
 
-    return authority_issue(authority, &request, cert, key, &error);
+    return ca_issue(authority, &request, cert, key, &error);
 }
 
 static int set_up(void **state)
@@ -40,8 +40,8 @@ static int set_up(void **state)
     struct buf key = BUF_INIT;
 
     (void)state;
-    assert_int_equal(authority_make(sample.cluster, &sample.ca, &key, &error), 0);
-    assert_int_equal(authority_from(&sample.ca, "ca.crt", &key, "ca.key", &authority, &error), 0);
+    assert_int_equal(ca_create(sample.cluster, &sample.ca, &key, &error), 0);
+    assert_int_equal(ca_from_pem(&sample.ca, "ca.crt", &key, "ca.key", &authority, &error), 0);
     assert_int_equal(issue(NULL, &sample.cert, &sample.key), 0);
     assert_int_equal(invitation_encode(&sample, &line, &error), 0);
     (void)buf_str(&line);
@@ -52,7 +52,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    authority_free(authority);
+    ca_free(authority);
     invitation_done(&sample);
     secret_done(&line);
     return 0;
@@ -256,7 +256,7 @@ static void a_certificate_belongs_to_one_cluster_and_authority(void **state)
     assert_int_equal(certificate_node(&sample.cert, "prod"), 0);
     assert_int_equal(certificate_node(&none, "prod"), 0);
     assert_int_equal(certificate_check_time(&sample.cert, &error), 0);
-    assert_int_equal(authority_make(sample.cluster, &ca, &key, &error), 0);
+    assert_int_equal(ca_create(sample.cluster, &ca, &key, &error), 0);
     assert_false(certificate_is_signed_by(&sample.cert, &ca));
     assert_false(certificate_is_signed_by(&none, &ca));
     buf_put(&ca, sample.ca.data, sample.ca.size);
