@@ -41,7 +41,7 @@ void net_take_hello(struct net *n, const struct peer_hello *hello)
     n->id = hello->id;
     n->process = hello->process;
     n->empty = hello->empty;
-    n->has_tls_fault = hello->tls.fault != PEER_TLS_SOUND;
+    n->has_tls_fault = hello->tls.fault != PEER_TLS_VALID;
     net_set_hello_of(n, NODE_MEMBER, hello);
     less.cluster = (struct uuid){{0}};
     less.session = less.membership_index = 0;

@@ -41,7 +41,7 @@ static bool waits(struct net *n)
 static bool is_irreplaceable(const struct net *n, const struct conn *c,
                              const struct peer_hello *hello)
 {
-    return c->tls && (n->has_tls_fault || (hello && hello->tls.fault != PEER_TLS_SOUND));
+    return c->tls && (n->has_tls_fault || (hello && hello->tls.fault != PEER_TLS_VALID));
 }
 
 /* Redials one link that is up with old certificates. Returns true if any link still had old

@@ -227,7 +227,7 @@ static bool refuses_by_clock(const struct server *s, uint64_t now)
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct peer_tls other = node_member_tls(s->node, m->members[i].id);
         const bool is_valid_there =
-            other.fault == PEER_TLS_SOUND || other.fault == PEER_TLS_WRONG_CLOCK;
+            other.fault == PEER_TLS_VALID || other.fault == PEER_TLS_WRONG_CLOCK;
 
         if (net_is_connected(s->net, m->members[i].id) && other.valid_until && is_valid_there &&
             (now < other.valid_from || now >= other.valid_until + CERTS_SKEW_S)) {

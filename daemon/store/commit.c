@@ -237,7 +237,7 @@ int store_committer_init(struct store_committer *r, const struct store_files *fi
                          const struct store_contents *c)
 {
     *r = (struct store_committer){.identity = c->identity,
-                                  .is_sound = files->replay.is_sound,
+                                  .is_journal_intact = files->replay.is_intact,
                                   .shape = {c->hard, c->base.index, c->last},
                                   .next = files->replay.position,
                                   .due = UINT64_MAX};
@@ -270,7 +270,7 @@ int store_committer_open_journal(struct store_committer *r, const struct store_d
     struct store_commit commit = {.identity = r->identity, .position = r->next};
 
     bool has_space = store_writer_reserve_now(&r->writer); /* LMDB gets its space first */
-    int code = store_journal_open(&r->journal, dir, r->is_sound, has_space, &commit.position);
+    int code = store_journal_open(&r->journal, dir, r->is_journal_intact, has_space, &commit.position);
     if (code || r->journal.fd < 0) {
         return code;
     }

@@ -421,7 +421,7 @@ static int renew_log(struct store_files *f, MDB_txn *txn, const struct store_con
                      struct store_contents *c)
 {
     f->replayed = c->identity = new_identity(config->id);
-    f->replay.is_sound = false; /* the journal's checksums include the store id */
+    f->replay.is_intact = false; /* the journal's checksums include the store id */
     int rc = put_identity(&f->log, txn, &c->identity);
     return rc ? store_fault_report("the identity cannot be changed", f->log.path, rc) : 0;
 }

@@ -3,7 +3,7 @@
 #define RAFTD_STORE_FINDING_H
 
 enum store_verdict { /* later values are worse */
-                     STORE_SOUND,
+                     STORE_INTACT,
                      STORE_UNCHECKED,     /* the check itself has failed */
                      STORE_ROWS_DAMAGED,  /* the rows do not match their digest */
                      STORE_STATE_DAMAGED, /* a page of state/: LMDB must not write to that file */

@@ -107,7 +107,7 @@ static int verify_journal(const struct store_journal *j, const uint8_t *bytes, s
         j->store, bytes, is_needed && !has_size ? 0 : (uint32_t)(size / STORE_RING_PAGE)};
     const char *why = is_needed ? store_ring_replay(&ring, r) : store_ring_check_unneeded(&ring, r);
 
-    r->is_sound = r->is_sound && has_size;
+    r->is_intact = r->is_intact && has_size;
     if (why) {
         log_error("store", "the journal is damaged, or does not match the log",
                   LOG_STR("path", path_of(j)), LOG_U64("offset", r->offset), LOG_STR("reason", why),
@@ -178,7 +178,7 @@ static bool lacks_blocks(int fd)
 
 /* Opens the journal file, and refills it with zeros if it is damaged, has the wrong size or lacks
  * blocks. Returns 0, an errno, or the progress callback's negative code. */
-static int prepare(struct store_journal *j, const struct store_dir *dir, bool is_sound,
+static int prepare(struct store_journal *j, const struct store_dir *dir, bool is_intact,
                    bool has_space, struct store_position *at)
 {
     uint32_t pages = store_ring_size(store_file_system_bytes(dir->path));
@@ -188,7 +188,7 @@ static int prepare(struct store_journal *j, const struct store_dir *dir, bool is
     if (j->fd < 0) {
         return errno;
     }
-    if (!is_sound || pages != at->pages || lacks_blocks(j->fd)) {
+    if (!is_intact || pages != at->pages || lacks_blocks(j->fd)) {
         at->pages = pages;
         at->page = 0;
         rc = has_space ? fill(j->fd, bytes_of(pages)) : ENOSPC;
@@ -196,10 +196,10 @@ static int prepare(struct store_journal *j, const struct store_dir *dir, bool is
     return rc || fsync(j->fd) == 0 ? rc : errno;
 }
 
-int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_sound,
+int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_intact,
                        bool has_space, struct store_position *at)
 {
-    int rc = prepare(j, dir, is_sound, has_space, at);
+    int rc = prepare(j, dir, is_intact, has_space, at);
 
     if (rc == 0) {
         /* Otherwise a write of one page into a large folio counts as 1 MiB of dirty memory. */

@@ -19,7 +19,7 @@ struct store_journal {
 
 bool store_journal_exists(const struct store_dir *dir);
 /* Reads and verifies the whole journal, and changes nothing. If the identity's format says that a
- * replay is needed, `r` gets the batches. Sets `r->is_sound` if the file can be reused as it is. */
+ * replay is needed, `r` gets the batches. Sets `r->is_intact` if the file can be reused as it is. */
 int store_journal_read(const struct store_dir *dir, const struct store_identity *identity,
                        struct store_replay *r);
 
@@ -28,7 +28,7 @@ void store_journal_init(struct store_journal *j, const struct store_dir *dir,
 /* Opens the journal for writing, or creates a new one and sets `at` to its first page. LMDB must
  * already have all batches of the old file. If a new journal does not fit, or `has_space` is false,
  * the store runs without one, which is no error. */
-int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_sound,
+int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_intact,
                        bool has_space, struct store_position *at);
 /* Writes a batch to the journal at position `at`, and syncs it. A failure ends the process. */
 void store_journal_write(struct store_journal *j, const struct store_position *at,

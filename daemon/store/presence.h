@@ -31,7 +31,7 @@ struct store_presence {
  * thread has its own. */
 void store_presence_init(struct store_presence *p, const struct store_files *files, int journal_fd);
 /* Checks that no data file was deleted, replaced, truncated or overwritten. The status is
- * STORE_SOUND, STORE_UNCHECKED or STORE_LOST. */
+ * STORE_INTACT, STORE_UNCHECKED or STORE_LOST. */
 struct store_finding store_presence_check(struct store_presence *p);
 /* Checks only that each file still has its name, and stores the result in `p->names`. This is cheap
  * enough for each batch: it takes one system call for each file. */

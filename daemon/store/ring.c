@@ -113,17 +113,17 @@ static struct block block_at(const struct store_ring *ring, uint64_t at)
     return b;
 }
 
-/* Returns the highest batch number in the journal, and sets `r->is_sound`. A damaged block is no
+/* Returns the highest batch number in the journal, and sets `r->is_intact`. A damaged block is no
  * error here, because damage matters only where a batch is expected. */
 static uint64_t scan_highest_batch(const struct store_ring *ring, struct store_replay *r)
 {
     uint64_t highest = 0;
 
-    r->is_sound = true;
+    r->is_intact = true;
     for (uint64_t at = 0; at < (uint64_t)ring->pages * PAGE_BLOCKS; at++) {
         const struct block b = block_at(ring, at);
 
-        r->is_sound = r->is_sound && !b.is_damaged;
+        r->is_intact = r->is_intact && !b.is_damaged;
         if (!b.is_damaged && b.number > highest) {
             highest = b.number;
             r->offset = b.offset;

@@ -210,7 +210,7 @@ static bool step_in_log(struct store_scrub *s, struct store_finding *out)
  * the state has been scrubbed. If the state could not be read, the next scrub decides. */
 static void evaluate_bad_entry(struct store_scrub *s, struct store_finding *out)
 {
-    const struct raft_point *applied = out->verdict == STORE_SOUND ? &s->mark.at : NULL;
+    const struct raft_point *applied = out->verdict == STORE_INTACT ? &s->mark.at : NULL;
 
     s->bad.applied = s->mark.at.index;
     if (out->verdict != STORE_UNCHECKED && !store_rlog_can_drop(applied, s->bad.index)) {

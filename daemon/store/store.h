@@ -234,7 +234,7 @@ struct store_bad_entry {
 
 /* Returns the index of the last damaged log entry that the state on disk contains, after logging a
  * warning, or 0 if there is none. The caller has to trim the log up to that entry. Call this on the
- * loop thread after a scrub that ended with STORE_SOUND. */
+ * loop thread after a scrub that ended with STORE_INTACT. */
 raft_index store_scrub_entry_to_drop(struct store *s);
 
 /* ---- Space on the file system ---- */

@@ -84,7 +84,7 @@ static void check_replay(struct store_shape shape, const struct store_replay *r)
     rd_assert(r->position.page < PAGES);
     rd_assert(!store_ring_replay(&ring, &again) && again.position.number == r->position.number);
     again.position.number += STORE_RING_GAP;
-    rd_assert(!store_ring_check_unneeded(&ring, &again) && again.is_sound == r->is_sound);
+    rd_assert(!store_ring_check_unneeded(&ring, &again) && again.is_intact == r->is_intact);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

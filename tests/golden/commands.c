@@ -323,7 +323,7 @@ static void run_told(struct golden *g, const struct words *w)
 {
     enum raft_ability disk = has_word(w, "stalled") ? RAFT_STALLED
                              : has_word(w, "low")   ? RAFT_LOW
-                                                    : RAFT_SOUND;
+                                                    : RAFT_HEALTHY;
 
     raft_set_disk(running(g, w->word[1])->raft, core_id(g, w->word[2]), disk);
 }

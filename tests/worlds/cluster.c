@@ -41,7 +41,7 @@ static const char *const names[APPS_MAX] = {"a", "b", "c"};
 /* clang-format off */
 void raft_view_get(const struct raft *r, struct raft_view *out) { *out = r->view; }
 const struct raft_membership *raft_membership(const struct raft *r) { return &members; }
-enum raft_ability raft_ability_to_store(const struct raft *r, raft_id id, mono_ms now) { return RAFT_SOUND; }
+enum raft_ability raft_ability_to_store(const struct raft *r, raft_id id, mono_ms now) { return RAFT_HEALTHY; }
 mono_ms raft_lag_limit(uint32_t timeout_ms) { return 1000; }
 mono_ms raft_quorum_age(const struct raft *r, mono_ms now) { return 0; }
 uint32_t raft_claim_remaining(const struct raft *r, mono_ms now) { return r->view.state == RAFT_LEADER; }

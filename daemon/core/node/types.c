@@ -66,7 +66,7 @@ void peer_msg_done(struct peer_msg *m)
     }
 }
 
-bool change_is_sound(const struct peer_change *c)
+bool change_is_complete(const struct peer_change *c)
 {
     switch (c->kind) {
     case PEER_CHANGE_ADD:

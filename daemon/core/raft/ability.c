@@ -68,7 +68,7 @@ void raft_tally_add(struct raft_tally *t, enum raft_ability ability)
 {
     t->reachable += ability != RAFT_SILENT;
     t->able += raft_can_write(ability);
-    t->sound += ability == RAFT_SOUND;
+    t->healthy += ability == RAFT_HEALTHY;
 }
 
 struct raft_tally ability_tally(const struct raft *r, const struct raft_membership *m)
@@ -100,7 +100,7 @@ static int refuse(const struct raft *r, const struct raft_membership *m, enum ra
         [RAFT_STALLED] = "the disk of @ is stalled, so only # of the # voters that a write "
                          "needs could store it: repair that disk first",
     };
-    enum raft_ability named = RAFT_SOUND;
+    enum raft_ability named = RAFT_HEALTHY;
     raft_id id = 0;
 
     for (uint32_t i = 0; i < m->members_count; i++) {
@@ -124,11 +124,11 @@ int ability_check(const struct raft *r, const struct raft_membership *m, struct 
                : 0;
 }
 
-static uint32_t sound_lacking(const struct raft *r, const struct raft_membership *m)
+static uint32_t healthy_voters_missing(const struct raft *r, const struct raft_membership *m)
 {
-    uint32_t sound = ability_tally(r, m).sound, need = membership_quorum(m);
+    uint32_t healthy = ability_tally(r, m).healthy, need = membership_quorum(m);
 
-    return sound < need ? need - sound : 0;
+    return healthy < need ? need - healthy : 0;
 }
 
 /* Refuses only a membership that depends on more low disks than the current one, because members
@@ -136,7 +136,7 @@ static uint32_t sound_lacking(const struct raft *r, const struct raft_membership
 int ability_check_low(const struct raft *r, const struct raft_membership *next,
                       struct raft_reason *why)
 {
-    return sound_lacking(r, next) > sound_lacking(r, raft_in_force(r))
-               ? refuse(r, next, RAFT_LOW, ability_tally(r, next).sound, why)
+    return healthy_voters_missing(r, next) > healthy_voters_missing(r, raft_in_force(r))
+               ? refuse(r, next, RAFT_LOW, ability_tally(r, next).healthy, why)
                : 0;
 }

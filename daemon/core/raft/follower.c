@@ -58,7 +58,7 @@ static bool take_entries(struct raft *r, const struct raft_msg *m)
     return true;
 }
 
-static bool entries_are_sound(const struct raft_msg *m)
+static bool entries_are_valid(const struct raft_msg *m)
 {
     raft_term term = m->log_term;
 
@@ -92,7 +92,7 @@ bool follower_hears(struct raft *r, const struct raft_msg *m)
 
 void follower_on_append(struct raft *r, const struct raft_msg *m)
 {
-    if (!entries_are_sound(m) || !follower_hears(r, m)) {
+    if (!entries_are_valid(m) || !follower_hears(r, m)) {
         return;
     }
     /* Trimmed entries were committed, so the log of every leader agrees with them. */

@@ -357,11 +357,11 @@ static int on_adopt(struct raft *r, const struct raft_event *e)
 static int on_change(struct raft *r, const struct raft_event *e)
 {
     const struct raft_change *c = e->change;
-    bool sound = c && c->kind > 0 && c->kind < RAFT_CHANGE_COUNT && c->id != 0 &&
+    bool is_valid = c && c->kind > 0 && c->kind < RAFT_CHANGE_COUNT && c->id != 0 &&
                  (c->kind != RAFT_CHANGE_ADD || (uuid_is_set(&c->store) && c->address[0])) &&
                  (c->kind != RAFT_CHANGE_TAKE_UP || uuid_is_set(&c->store));
 
-    if (!sound) {
+    if (!is_valid) {
         return -RD_EINVALID;
     }
     change_request(r, c);

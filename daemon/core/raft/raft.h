@@ -429,7 +429,7 @@ struct raft_peer_view {
  * if there is no such member. */
 bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out);
 
-/* Records the condition that a member, or this node, has reported for its disk: RAFT_SOUND,
+/* Records the condition that a member, or this node, has reported for its disk: RAFT_HEALTHY,
  * RAFT_LOW or RAFT_STALLED. Only a leader keeps the reports of other members, and only for its
  * term. */
 void raft_set_disk(struct raft *r, raft_id id, enum raft_ability disk);

@@ -98,7 +98,7 @@ struct raft_membership {
 
 /* Whether a member can acknowledge a write now, from best to worst. ability.c has the rule. */
 enum raft_ability {
-    RAFT_SOUND,
+    RAFT_HEALTHY,
     RAFT_LOW, /* can write, but only until the reserve of its disk is used up */
     RAFT_BEHIND,
     RAFT_NEEDS_SNAPSHOT,
@@ -115,7 +115,7 @@ static inline bool raft_can_write(enum raft_ability ability)
 struct raft_tally { /* counts of voters by their ability */
     uint32_t reachable;
     uint32_t able;  /* those for which raft_can_write() holds */
-    uint32_t sound; /* fully healthy; only these count as a reserve for a failure */
+    uint32_t healthy; /* fully healthy; only these count as a reserve for a failure */
 };
 void raft_tally_add(struct raft_tally *t, enum raft_ability ability);
 

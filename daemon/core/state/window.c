@@ -79,7 +79,7 @@ static struct window *set_find(const struct window_set *set, uint32_t node)
 
 /* Returns true if a node can have made this request id. A floor above the seq is valid, and means
  * that the request is late. */
-static bool id_is_sound(const struct request_id *id)
+static bool id_is_valid(const struct request_id *id)
 {
     return id->seq > 0 && (id->floor > id->seq || id->seq - id->floor < STATE_WINDOW_MAX);
 }
@@ -89,7 +89,7 @@ enum window_verdict window_check(const struct window_set *set, const struct requ
 {
     const struct window *w = set_find(set, id->node);
 
-    if (!id_is_sound(id)) {
+    if (!id_is_valid(id)) {
         return WINDOW_INVALID;
     }
     if (w && id->incarnation < w->incarnation) {
@@ -242,7 +242,7 @@ static void window_set_slot(struct window_set *set, struct window *w, uint64_t s
 uint64_t window_add(struct window_set *set, const struct request_id *id,
                     const struct state_result *result)
 {
-    rd_assert(id_is_sound(id) && id->seq >= id->floor && !result->repeated);
+    rd_assert(id_is_valid(id) && id->seq >= id->floor && !result->repeated);
     struct window *w = window_advance(set, id);
 
     rd_assert(w->incarnation == id->incarnation && id->seq >= w->floor);
@@ -271,7 +271,7 @@ bool window_forget(struct window_set *set, uint32_t node)
 int window_restore(struct window_set *set, const struct request_id *id,
                    const struct state_result *result)
 {
-    if (!id_is_sound(id) || id->seq < id->floor) {
+    if (!id_is_valid(id) || id->seq < id->floor) {
         return -RD_ECORRUPT;
     }
     const struct window *known = set_find(set, id->node);

@@ -49,7 +49,7 @@ static uint32_t voters_with_tls_fault(const struct node *node, const struct node
     uint32_t count = 0;
 
     for (const struct node_member_health *m = now->members; m < now->members + now->count; m++) {
-        count += m->role == RAFT_VOTER && m->ability == RAFT_SOUND && tls_fault_text(node, m);
+        count += m->role == RAFT_VOTER && m->ability == RAFT_HEALTHY && tls_fault_text(node, m);
     }
     return count;
 }
@@ -109,7 +109,7 @@ void members_facts(const struct scan_context *l, struct health_member *members, 
     node_links_get(l->node, now, &links);
     links.tolerates -= min_u32(links.tolerates, voters_with_tls_fault(l->node, now));
     l->out->unlinked =
-        now->tally.sound > now->need ? now->tally.sound - now->need - links.tolerates : 0;
+        now->tally.healthy > now->need ? now->tally.healthy - now->need - links.tolerates : 0;
     l->out->is_unsettled = links.is_unsettled;
     *out = (struct health_facts){.self = l->self,
                                  .name = node_member_name(l->node, l->self),
@@ -124,7 +124,7 @@ void members_facts(const struct scan_context *l, struct health_member *members, 
                                  .need = now->need,
                                  .reachable = lacks_report ? HEALTH_UNKNOWN : now->tally.reachable,
                                  .unable = now->tally.reachable - now->tally.able,
-                                 .low = now->tally.able - now->tally.sound,
+                                 .low = now->tally.able - now->tally.healthy,
                                  .unlinked = l->out->unlinked,
                                  .proving_ms = l->in->proving_ms,
                                  .disk = peer_disk_text(l->in->disk),

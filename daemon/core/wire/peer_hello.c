@@ -149,7 +149,7 @@ static void tls_unpack(const Raftd__Peer__Tls *from, struct peer_tls *to)
         return;
     }
     to->mode = (enum peer_tls_mode)from->mode;
-    to->fault = from->fault < PEER_TLS_FAULTS ? (enum peer_tls_fault)from->fault : PEER_TLS_SOUND;
+    to->fault = from->fault < PEER_TLS_FAULTS ? (enum peer_tls_fault)from->fault : PEER_TLS_VALID;
     to->valid_from = from->valid_from;
     to->valid_until = from->valid_until;
     to->signer = from->signer;

@@ -432,7 +432,7 @@ static void take_certificates(struct cursor *c, struct buf *out)
     }
 }
 
-static bool is_sound(EVP_PKEY *key)
+static bool is_valid_key(EVP_PKEY *key)
 {
     EVP_PKEY_CTX *context = EVP_PKEY_CTX_new(key, NULL);
     bool is_valid = context && EVP_PKEY_check(context) == 1;
@@ -447,7 +447,7 @@ static void take_key(struct cursor *c, struct buf *out)
     const uint8_t *der = cursor_bytes(c, (size_t)size);
     EVP_PKEY *key = c->bad ? NULL : d2i_PrivateKey(EVP_PKEY_EC, NULL, &der, size);
 
-    c->bad = !key || !is_sound(key);
+    c->bad = !key || !is_valid_key(key);
     if (!c->bad) {
         pem_put_key(key, out);
     }

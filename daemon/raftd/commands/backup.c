@@ -19,7 +19,7 @@ static const char unreadable[] =
 
 /* Returns true if the cluster can write without this node, which means that other members have
  * intact files. */
-static bool has_sound_majority(const struct server *s)
+static bool has_intact_majority(const struct server *s)
 {
     struct node_public p;
 
@@ -33,7 +33,7 @@ static bool has_sound_majority(const struct server *s)
 static void begin(struct server *s, struct slot *slot)
 {
     slot->backup->is_unconfirmed = slot->node_answer->code != 0;
-    if (slot->backup->is_unconfirmed && has_sound_majority(s)) {
+    if (slot->backup->is_unconfirmed && has_intact_majority(s)) {
         commands_reply_error(s, slot, slot->node_answer->code,
                              "this node lacks the latest writes, and its files are lost or "
                              "damaged: back up from another member");

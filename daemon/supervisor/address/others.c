@@ -54,7 +54,7 @@ static void note_answer(void *addresses, const struct probe_answer *answer)
 
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         if (a->link.index == answer->index && cidr_is_same(&a->cidr, &answer->address)) {
-            hearing_note(&a->hearing, answer->sound, answer->from);
+            hearing_note(&a->hearing, answer->reply, answer->from);
         }
     }
 }

@@ -282,18 +282,18 @@ static bool is_own(const struct ifaddrs *interfaces, const uint8_t *mac)
 static struct probe_answer answer_of(const union packet *p, const struct sockaddr_ll *from)
 {
     struct probe_answer a = {
-        .address.family = AF_INET, .index = (uint32_t)from->sll_ifindex, .sound = SOUND_PROOF};
+        .address.family = AF_INET, .index = (uint32_t)from->sll_ifindex, .reply = PROBE_REPLY_PROOF};
     const void *address = &p->ping4.ip.saddr, *mac = from->sll_addr;
 
     if (from->sll_protocol == htons(ETH_P_ARP)) {
-        a.sound = p->arp.arp_op == htons(ARPOP_REPLY) ? SOUND_ANSWER : SOUND_PROOF;
+        a.reply = p->arp.arp_op == htons(ARPOP_REPLY) ? PROBE_REPLY_ANSWER : PROBE_REPLY_PROOF;
         address = p->arp.arp_spa;
         mac = p->arp.arp_sha;
     } else if (from->sll_protocol == htons(ETH_P_IPV6)) {
         const bool is_advert = p->ping6.body.icmp6_type == ND_NEIGHBOR_ADVERT;
 
         a.address.family = AF_INET6;
-        a.sound = is_advert ? SOUND_ANSWER : SOUND_PROOF;
+        a.reply = is_advert ? PROBE_REPLY_ANSWER : PROBE_REPLY_PROOF;
         address = is_advert ? &p->advert.head.body.nd_ns_target : &p->ping6.ip.ip6_src;
         if (is_advert && p->advert.option.nd_opt_type == ND_OPT_TARGET_LINKADDR) {
             mac = &p->advert.mac;
@@ -322,8 +322,8 @@ void probe_take(int fd, void (*take)(void *arg, const struct probe_answer *answe
             (interfaces || getifaddrs(&interfaces) == 0) && is_own(interfaces, answer.from.bytes);
 
         if (from.sll_pkttype < PACKET_OTHERHOST &&
-            (!is_of_this_host || answer.sound == SOUND_ANSWER)) {
-            answer.sound = is_of_this_host ? SOUND_OWN : answer.sound;
+            (!is_of_this_host || answer.reply == PROBE_REPLY_ANSWER)) {
+            answer.reply = is_of_this_host ? PROBE_REPLY_OWN : answer.reply;
             take(arg, &answer);
         }
     }

@@ -15,7 +15,7 @@
 struct probe_answer {
     struct cidr address;
     uint32_t index; /* of the interface */
-    enum sound sound;
+    enum probe_reply reply;
     struct mac from;
 };
 

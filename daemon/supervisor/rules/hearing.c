@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-void hearing_note(struct hearing *h, enum sound sound, struct mac from)
+void hearing_note(struct hearing *h, enum probe_reply reply, struct mac from)
 {
-    if (sound == SOUND_OWN) {
+    if (reply == PROBE_REPLY_OWN) {
         h->has_own = true;
-    } else if (sound == SOUND_PROOF) {
+    } else if (reply == PROBE_REPLY_PROOF) {
         h->has_proof = true;
         h->speaker = from;
     } else {

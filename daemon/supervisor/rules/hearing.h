@@ -23,10 +23,10 @@ struct mac {
     uint8_t bytes[6];
 };
 
-enum sound {
-    SOUND_ANSWER, /* a reply to a probe */
-    SOUND_OWN,    /* a reply with a MAC of this host */
-    SOUND_PROOF,  /* a packet that only a host with the address sends */
+enum probe_reply {
+    PROBE_REPLY_ANSWER, /* a reply to a probe */
+    PROBE_REPLY_OWN,    /* a reply with a MAC of this host */
+    PROBE_REPLY_PROOF,  /* a packet that only a host with the address sends */
 };
 
 enum heard { HEARD_NO_HOST, HEARD_UNCLEAR, HEARD_HOST };
@@ -40,7 +40,7 @@ struct hearing {        /* the state of probing one address; starts as all zeros
     bool has_own, has_proof, has_second;
 };
 
-void hearing_note(struct hearing *h, enum sound sound, struct mac from);
+void hearing_note(struct hearing *h, enum probe_reply reply, struct mac from);
 enum heard hearing_end_round(struct hearing *h);
 
 #endif

@@ -107,7 +107,7 @@ static void assert_is_made_again(void)
     assert_int_equal(stat(rig_path(JOURNAL), &st), 0);
     assert_int_equal(st.st_size, rig.journal_bytes);
     rig_open();
-    assert_true(rig.committer->is_sound);
+    assert_true(rig.committer->is_journal_intact);
     rig_stop();
 }
 

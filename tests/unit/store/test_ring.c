@@ -176,7 +176,7 @@ static void a_full_ring_is_replayed_from_each_page(void **state)
 {
     (void)state;
     for (int lap = 0; lap < PAGES; lap++) {
-        assert_true(assert_replays_to(entries.count).is_sound);
+        assert_true(assert_replays_to(entries.count).is_intact);
         write_batch(0);
         write_batch(TWO_PAGES);
         assert_int_equal(assert_replays_to(entries.count).position.page, next.page);
@@ -197,7 +197,7 @@ static void tear_in_every_way(size_t payload_size)
     for (unsigned blocks = 0; blocks <= all; blocks += STRIDE) {
         memcpy(file, before, sizeof file);
         put_blocks(&pages, blocks);
-        assert_true(assert_replays_to(entries.count - (blocks != all)).is_sound);
+        assert_true(assert_replays_to(entries.count - (blocks != all)).is_intact);
     }
     buf_done(&pages);
 }
@@ -243,7 +243,7 @@ static void every_flipped_bit_is_refused_or_harmless(void **state)
         if (at >= PAGE && at < 3 * PAGE + BLOCK) {
             assert_int_equal(assert_refused("checksum"), at / BLOCK * BLOCK);
         } else {
-            assert_false(assert_replays_to(3).is_sound);
+            assert_false(assert_replays_to(3).is_intact);
         }
         file[at] ^= (uint8_t)(1U << bit % 8);
     }

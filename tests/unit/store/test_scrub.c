@@ -186,7 +186,7 @@ static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
     for (; !store_scrub_step(t.store, &found); steps++) {
         submit(&part);
     }
-    assert_int_equal(found.verdict, STORE_SOUND);
+    assert_int_equal(found.verdict, STORE_INTACT);
     store_scrub_begin(t.store, &auditor);
     for (uint32_t i = 0; i + 2 < steps; i++) {
         assert_false(store_scrub_step(t.store, &found));
@@ -196,7 +196,7 @@ static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
         .mark = {.at = {.index = ++t.index, .term = 1}, .digest = hash_of(&row)}});
     while (!store_scrub_step(t.store, &found)) {
     }
-    assert_int_equal(found.verdict, STORE_SOUND);
+    assert_int_equal(found.verdict, STORE_INTACT);
 }
 
 static void a_scrub_follows_the_checkpoints_between_its_steps(void **state)
@@ -266,7 +266,7 @@ static void each_kind_of_damage_has_its_verdict(void **state)
     assert_int_equal(scrub_with_flip(rows, find(rows, "applied", 7) + 20, 0), STORE_STATE_DAMAGED);
     assert_int_equal(scrub_with_flip(log, size_of(log) / 2 / PAGE * PAGE + 4, 0),
                      STORE_LOG_DAMAGED);
-    assert_int_equal(scrub(), STORE_SOUND);
+    assert_int_equal(scrub(), STORE_INTACT);
 }
 
 /* Changes a byte in the payload of this entry, which has to be a small one. */
@@ -290,12 +290,12 @@ static void damaged_entries_are_dropped_only_if_the_state_has_them_all(void **st
     (void)state;
     checkpoint_at(200);
     damage_entry(11);
-    assert_int_equal(scrub(), STORE_SOUND);
+    assert_int_equal(scrub(), STORE_INTACT);
     assert_int_equal(store_scrub_entry_to_drop(t.store), 11);
     damage_entry(201);
     assert_int_equal(scrub(), STORE_LOG_DAMAGED);
     checkpoint_at(201);
-    assert_int_equal(scrub(), STORE_SOUND);
+    assert_int_equal(scrub(), STORE_INTACT);
     assert_int_equal(store_scrub_entry_to_drop(t.store), 201);
 }
 
@@ -350,7 +350,7 @@ static void a_file_is_lost_while_its_name_leads_elsewhere(void **state)
         fixture_copy_file(path_of("away"), path_of(names[i]));
         assert_look(STORE_LOST, "replaced");
         move("away", names[i]);
-        assert_look(STORE_SOUND, "");
+        assert_look(STORE_INTACT, "");
     }
 }
 
@@ -359,14 +359,14 @@ static void a_look_that_fails_finds_no_loss(void **state)
     (void)state;
     move("state", "away");
     assert_int_equal(symlink("away", path_of("state")), 0);
-    assert_look(STORE_SOUND, "");
+    assert_look(STORE_INTACT, "");
     assert_int_equal(unlink(path_of("state")), 0);
     assert_int_equal(symlink("state", path_of("state")), 0);
     assert_look(STORE_UNCHECKED, "cannot be checked");
     assert_int_equal(scrub(), STORE_UNCHECKED);
     assert_int_equal(unlink(path_of("state")), 0);
     assert_int_equal(symlink("away", path_of("state")), 0);
-    assert_look(STORE_SOUND, "");
+    assert_look(STORE_INTACT, "");
 }
 
 static void a_moved_file_is_lost_although_its_path_cannot_be_followed(void **state)
@@ -377,7 +377,7 @@ static void a_moved_file_is_lost_although_its_path_cannot_be_followed(void **sta
     assert_look(STORE_LOST, "moved");
     assert_int_equal(unlink(path_of("state")), 0);
     move("away", "state");
-    assert_look(STORE_SOUND, "");
+    assert_look(STORE_INTACT, "");
 }
 
 static void a_file_that_was_cut_short_stays_lost(void **state)
@@ -399,7 +399,7 @@ static void an_older_copy_in_the_same_inode_is_a_loss(void **state)
     (void)state;
     assert_int_equal(pread(fd, metas, sizeof metas, 0), sizeof metas);
     checkpoint(3, false);
-    assert_look(STORE_SOUND, "");
+    assert_look(STORE_INTACT, "");
     assert_int_equal(pwrite(fd, metas, sizeof metas, 0), sizeof metas);
     assert_look(STORE_LOST, "older copy");
     assert_int_equal(close(fd), 0);

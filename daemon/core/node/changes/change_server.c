@@ -719,7 +719,7 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
 {
     bool elsewhere = change->kind != PEER_CHANGE_TRANSFER && change->term != view->term;
 
-    if (!change_is_sound(change)) {
+    if (!change_is_complete(change)) {
         (void)snprintf(reply->why, sizeof reply->why, "%s does not know this change",
                        node_short_label(n, n->config.raft.id).text);
         return -RD_EINVALID;

@@ -142,7 +142,7 @@ static const char *obstacle_of(const struct node *n, const struct node_health *h
 
 static bool could_vote(const struct node *n, const struct node_member_health *m)
 {
-    return m->role == RAFT_LEARNER && m->ability == RAFT_SOUND && !is_in_maintenance(n, m->id) &&
+    return m->role == RAFT_LEARNER && m->ability == RAFT_HEALTHY && !is_in_maintenance(n, m->id) &&
            !node_has_finding(n, m->id, PROBLEM_FILES_DAMAGED);
 }
 
@@ -197,8 +197,8 @@ static bool is_changing(const struct node *n, const struct node_health *health)
  * during a partition or an election says little. */
 static bool has_led_long_enough(const struct node *n)
 {
-    return n->drops.sound_since &&
-           n->now >= n->drops.sound_since + min_u64(n->spares.after_ms, RECONNECT_MS);
+    return n->drops.majority_since &&
+           n->now >= n->drops.majority_since + min_u64(n->spares.after_ms, RECONNECT_MS);
 }
 
 /* Returns the swap that is due. Its id is 0 if there is none. */

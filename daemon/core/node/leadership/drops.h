@@ -17,7 +17,7 @@ struct member_drops {
 
 struct drops {
     struct member_drops rows[RAFT_MEMBERS_MAX];
-    mono_ms sound_since; /* since when this leader has had a majority; 0 if it has none */
+    mono_ms majority_since; /* since when this leader has had a majority; 0 if it has none */
 };
 
 /* On the leader, records the members that have just stopped answering. Call it in each turn. */

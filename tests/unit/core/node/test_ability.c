@@ -70,7 +70,7 @@ static void all_members_count_alike(void **state)
     succeeds(g, submit(g, 1, put_of("k", 0)));
     rig_run(g, LAG_MS + SLACK_MS);
     for (raft_id id = 1; id <= 3; id++) {
-        assert_memory_equal(&((struct raft_tally){.reachable = 3, .able = 2, .sound = 1}),
+        assert_memory_equal(&((struct raft_tally){.reachable = 3, .able = 2, .healthy = 1}),
                             &((struct raft_tally[]){health_at(g, id).tally}),
                             sizeof(struct raft_tally));
         assert_false(node_is_unwritable(g->nodes[id], g->now));
@@ -81,7 +81,7 @@ static void all_members_count_alike(void **state)
     }
     g->disk_held[2] = false;
     say_disk(g, 3, PEER_DISK_OK);
-    assert_int_equal(health_at(g, 3).tally.sound, 3);
+    assert_int_equal(health_at(g, 3).tally.healthy, 3);
 }
 
 static void with_probes(raft_id id, struct node_config *c)
