@@ -129,7 +129,7 @@ enum voter_verdict {
     /* A move would stop an application: */
     VOTER_LACKS,
     VOTER_SUSPECT,
-    VOTER_NO_RIGHTS, /* its instance is unprivileged, and the leader's is privileged */
+    VOTER_UNPRIVILEGED, /* its instance is unprivileged, and the leader's is privileged */
     /* Vetoes that rule out the member (takeover.h), as does VOTER_LOW_SPACE: */
     VOTER_LEARNER,
     VOTER_SILENT,

@@ -261,7 +261,7 @@ void admin_set_group(struct admin *a, gid_t group)
     a->policy.group_set = true;
     a->policy.group = group;
     LIST_FOREACH (c, &a->conns, link) {
-        places_set_rights(c, credentials_allow(&c->who, &a->policy, ADMIN_CHANGE));
+        admission_set_privileged(c, credentials_allow(&c->who, &a->policy, ADMIN_CHANGE));
     }
 }
 

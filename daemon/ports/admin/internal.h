@@ -161,7 +161,7 @@ void places_init(struct admin *a, const struct admin_config *config);
  * reason in `why`, if the limits allow neither. */
 bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE]);
 /* Changes whether the connection is privileged, and updates the counts. It stays admitted. */
-void places_set_rights(struct admin_conn *c, bool may_change);
+void admission_set_privileged(struct admin_conn *c, bool may_change);
 void places_leave(struct admin_conn *c);
 /* Records that the connection has sent a request. An overflow connection becomes a resident if
  * there is room now, and otherwise the most recently active overflow connection. */

@@ -88,7 +88,7 @@ void places_leave(struct admin_conn *c)
     }
 }
 
-void places_set_rights(struct admin_conn *c, bool may_change)
+void admission_set_privileged(struct admin_conn *c, bool may_change)
 {
     count(c, UINT32_MAX);
     c->may_change = may_change;

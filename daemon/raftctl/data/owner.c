@@ -64,5 +64,5 @@ bool owner_may(const struct owner *o, const char *path, int mode)
 
 int owner_make_data_dir(const struct owner *o, const char *data_dir, struct ctl_error *e)
 {
-    return place_make_dir(data_dir, (struct rights){o->user, o->group, 0700}, e);
+    return place_make_dir(data_dir, (struct file_permissions){o->user, o->group, 0700}, e);
 }

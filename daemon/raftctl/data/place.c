@@ -238,11 +238,11 @@ static void copy_acl(const struct place *p, int fd)
     }
 }
 
-static int set_rights(const struct place *p, const struct place_content *c, int fd)
+static int set_permissions(const struct place *p, const struct place_content *c, int fd)
 {
-    const bool keeps = c->keeps_rights && p->exists;
-    const struct rights r =
-        keeps ? (struct rights){p->st.st_uid, p->st.st_gid, p->st.st_mode & 0777} : c->rights;
+    const bool keeps = c->keeps_permissions && p->exists;
+    const struct file_permissions r =
+        keeps ? (struct file_permissions){p->st.st_uid, p->st.st_gid, p->st.st_mode & 0777} : c->permissions;
 
     /* A normal user cannot give a file away, and raftd runs as that user. */
     if ((fchown(fd, r.user, r.group) && geteuid() == 0) || fchmod(fd, r.mode)) {
@@ -261,7 +261,7 @@ static int write_draft(const struct place *p, const char *draft, const struct pl
     if (fd < 0) {
         return errno;
     }
-    int error = set_rights(p, c, fd);
+    int error = set_permissions(p, c, fd);
     error = error ? error : -fd_write_all(fd, c->bytes->data, c->bytes->size);
     error = error || fsync(fd) == 0 ? error : errno;
     return close(fd) == 0 || error ? error : errno;
@@ -339,7 +339,7 @@ int place_remove(const char *path, struct ctl_error *e)
 
 /* ---- Directories ---- */
 
-static int give_dir(int dir, const char *name, struct rights rights)
+static int give_dir(int dir, const char *name, struct file_permissions permissions)
 {
     struct stat st;
     int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -349,7 +349,7 @@ static int give_dir(int dir, const char *name, struct rights rights)
     }
     int error = fstat(fd, &st) ? errno : 0;
     if (!error && st.st_uid == 0 &&
-        (fchmod(fd, rights.mode) || fchown(fd, rights.user, rights.group) || fsync(fd))) {
+        (fchmod(fd, permissions.mode) || fchown(fd, permissions.user, permissions.group) || fsync(fd))) {
         error = errno;
     }
     (void)close(fd);
@@ -358,17 +358,17 @@ static int give_dir(int dir, const char *name, struct rights rights)
 
 /* Creates a directory for another user under a temporary name, and renames it once it has its
  * owner. */
-static int make_given_dir(const struct place *p, struct rights rights)
+static int make_given_dir(const struct place *p, struct file_permissions permissions)
 {
     char draft[NAME_SIZE];
 
     (void)snprintf(draft, sizeof draft, ".%s" DRAFT_SUFFIX, p->name);
-    int error = make_dir(p->dir, draft, rights.mode);
-    error = error ? error : give_dir(p->dir, draft, rights);
+    int error = make_dir(p->dir, draft, permissions.mode);
+    error = error ? error : give_dir(p->dir, draft, permissions);
     return error ? error : move(p->dir, draft, p->name, false);
 }
 
-int place_make_dir(const char *path, struct rights rights, struct ctl_error *e)
+int place_make_dir(const char *path, struct file_permissions permissions, struct ctl_error *e)
 {
     struct place p;
     int error = 0;
@@ -376,10 +376,10 @@ int place_make_dir(const char *path, struct rights rights, struct ctl_error *e)
     if (place_open(path, true, &p, e)) {
         return e->code;
     }
-    if (rights.user != geteuid()) {
-        error = p.exists ? give_dir(p.dir, p.name, rights) : make_given_dir(&p, rights);
+    if (permissions.user != geteuid()) {
+        error = p.exists ? give_dir(p.dir, p.name, permissions) : make_given_dir(&p, permissions);
     } else if (!p.exists) {
-        error = make_dir(p.dir, p.name, rights.mode);
+        error = make_dir(p.dir, p.name, permissions.mode);
     }
     place_close(&p);
     return error ? fail(e, error, "make", path) : 0;

@@ -23,7 +23,7 @@ struct place {
     char dir_path[PATH_MAX]; /* of `dir`, without links: empty, or with a / at its end */
 };
 
-struct rights {
+struct file_permissions {
     uid_t user;
     gid_t group;
     mode_t mode;
@@ -49,8 +49,8 @@ typedef int place_verify_fn(const void *arg, const char *draft, struct ctl_error
 
 struct place_content {
     const struct buf *bytes;
-    struct rights rights;
-    bool keeps_rights; /* an existing file keeps its owner and mode */
+    struct file_permissions permissions;
+    bool keeps_permissions; /* an existing file keeps its owner and mode */
     bool is_new;       /* an existing file is an error */
     /* The status of the old file, if the bytes were read from it. That file must still be in place,
      * or the bytes could get the permissions of another file. */
@@ -66,6 +66,6 @@ int place_write(const char *path, const struct place_content *content, struct ct
 int place_set_aside(const char *path, const char *suffix, struct ctl_error *e);
 int place_remove(const char *path, struct ctl_error *e);
 /* Creates the directory unless it exists. If it belongs to root, it gets the given owner. */
-int place_make_dir(const char *path, struct rights rights, struct ctl_error *e);
+int place_make_dir(const char *path, struct file_permissions permissions, struct ctl_error *e);
 
 #endif

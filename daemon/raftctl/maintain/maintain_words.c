@@ -134,7 +134,7 @@ static void put_no_successor(const struct observation *l, struct buf *out)
                  : ". Start an instance on another voter that is not drained");
 }
 
-static void put_no_rights(const struct observation *l, struct buf *out)
+static void put_unprivileged(const struct observation *l, struct buf *out)
 {
     put_outage(l, out);
     buf_put_str(
@@ -193,7 +193,7 @@ void observation_put_obstacle(const struct observation *l, enum obstacle obstacl
                                                        [OBSTACLE_FAILED] = put_failed,
                                                        [OBSTACLE_APPLICATION] = put_no_successor,
                                                        [OBSTACLE_UNNAMED] = put_no_successor,
-                                                       [OBSTACLE_NO_RIGHTS] = put_no_rights,
+                                                       [OBSTACLE_UNPRIVILEGED] = put_unprivileged,
                                                        [OBSTACLE_LAST_COPY] = put_no_successor,
                                                        [OBSTACLE_TURN] = put_turn,
                                                        [OBSTACLE_REFUSED_START] = put_refused_start,

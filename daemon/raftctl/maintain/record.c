@@ -124,7 +124,7 @@ static const char *boot_id(void)
 int record_write(json_t *record, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
-    const struct place_content content = {.bytes = &text, .rights = {geteuid(), getegid(), 0600}};
+    const struct place_content content = {.bytes = &text, .permissions = {geteuid(), getegid(), 0600}};
 
     if (json_object_set_new(record, "boot_id", json_string(boot_id()))) {
         return ctl_fail(e, -ENOENT, "cannot read " BOOT_ID ": mount /proc");
@@ -150,7 +150,7 @@ bool record_is_of_this_boot(const json_t *record)
 void record_note_rescue(bool is_so)
 {
     const struct place_content content = {.bytes = &(struct buf){0},
-                                          .rights = {geteuid(), getegid(), 0600}};
+                                          .permissions = {geteuid(), getegid(), 0600}};
     struct ctl_error e;
 
     if (is_so != record_has_rescue() && (is_so ? place_write(path_of("rescued"), &content, &e)
@@ -188,7 +188,7 @@ static uint64_t start_of(pid_t pid)
 int record_note_process(pid_t pid, const char *program, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
-    const struct place_content content = {.bytes = &text, .rights = {geteuid(), getegid(), 0644}};
+    const struct place_content content = {.bytes = &text, .permissions = {geteuid(), getegid(), 0644}};
 
     ctl_put_new_json(json_pack("{s:s?,s:i,s:I,s:o?}", "boot_id", boot_id(), "pid", pid, "start",
                                (json_int_t)start_of(pid), "program", json_string(program)),

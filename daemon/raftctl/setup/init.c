@@ -183,7 +183,7 @@ static int issue(struct init *i, struct ctl_error *e)
 static int write_all(struct init *i, struct ctl_error *e)
 {
     const struct place_content ca_key = {
-        .bytes = &i->ca_key, .rights = {geteuid(), getegid(), 0600}, .is_new = true};
+        .bytes = &i->ca_key, .permissions = {geteuid(), getegid(), 0600}, .is_new = true};
     struct site *s = i->site;
     int code = site_begin(s, "init", e);
 

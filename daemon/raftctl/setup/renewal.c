@@ -152,9 +152,9 @@ static int write_files(const struct renewal *r, struct ctl_error *e)
     const bool is_one_file = place_is_same(c->tls_cert, c->tls_key);
     const struct buf *second = is_one_file ? &r->in->cert : &r->key;
     const struct place_content cert = {
-        .bytes = &r->in->cert, .rights = {geteuid(), getegid(), 0644}, .keeps_rights = true};
+        .bytes = &r->in->cert, .permissions = {geteuid(), getegid(), 0644}, .keeps_permissions = true};
     const struct place_content key = {
-        .bytes = &r->in->key, .rights = site_key_rights(&owner), .keeps_rights = true};
+        .bytes = &r->in->key, .permissions = host_files_key_permissions(&owner), .keeps_permissions = true};
     struct place_content both = key;
     struct buf bytes = BUF_INIT;
 
@@ -217,7 +217,7 @@ static int write_ca_file(const struct renewal *r, const struct buf *before, stru
 {
     struct buf all = BUF_INIT;
     const struct place_content content = {
-        .bytes = &all, .rights = {geteuid(), getegid(), 0644}, .keeps_rights = true};
+        .bytes = &all, .permissions = {geteuid(), getegid(), 0644}, .keeps_permissions = true};
 
     if (before) {
         buf_put(&all, before->data, before->size);

@@ -172,8 +172,8 @@ static int verify_draft(const void *arg, const char *draft, struct ctl_error *e)
 int plan_write(struct settings_plan *p, struct ctl_error *e)
 {
     const struct place_content content = {.bytes = &p->after,
-                                          .rights = {geteuid(), getegid(), 0644},
-                                          .keeps_rights = true,
+                                          .permissions = {geteuid(), getegid(), 0644},
+                                          .keeps_permissions = true,
                                           .verify = verify_draft,
                                           .arg = p};
 

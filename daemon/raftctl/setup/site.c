@@ -577,22 +577,22 @@ int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e)
 
 /* Returns the owner and the mode for a node's key. The group may read it only if it has the name of
  * raftd's user, because a group such as "users" may include others. */
-struct rights site_key_rights(const struct owner *o)
+struct file_permissions host_files_key_permissions(const struct owner *o)
 {
     struct account group;
 
     return accounts_group(NULL, o->group, &group) == 0 && strcmp(group.name, o->name) == 0
-               ? (struct rights){geteuid(), o->group, 0640}
-               : (struct rights){o->user, o->group, 0600};
+               ? (struct file_permissions){geteuid(), o->group, 0640}
+               : (struct file_permissions){o->user, o->group, 0600};
 }
 
 int site_write(const struct site *s, enum site_file file, const struct buf *bytes,
                struct ctl_error *e)
 {
-    struct place_content content = {.bytes = bytes, .rights = {geteuid(), getegid(), 0644}};
+    struct place_content content = {.bytes = bytes, .permissions = {geteuid(), getegid(), 0644}};
 
     if (file == SITE_KEY) {
-        content.rights = site_key_rights(&s->owner);
+        content.permissions = host_files_key_permissions(&s->owner);
     }
     return place_write(s->files[file], &content, e);
 }
@@ -601,7 +601,7 @@ int site_write(const struct site *s, enum site_file file, const struct buf *byte
  * if another command has written to it meanwhile. */
 static int lock_new_dir(struct site *s, struct ctl_error *e)
 {
-    int code = place_make_dir(s->dir, (struct rights){geteuid(), getegid(), 0755}, e);
+    int code = place_make_dir(s->dir, (struct file_permissions){geteuid(), getegid(), 0755}, e);
 
     code = code ? code : lock(s, e);
     if (code == 0 && (access(s->config, F_OK) == 0 || site_has(s, SITE_MARK))) {
@@ -644,7 +644,7 @@ int site_write_settings(struct site *s, struct ctl_error *e)
     code = code ? code : owner_make_data_dir(&s->owner, s->data_dir, e);
     dir_of(s->socket, socket_dir, sizeof socket_dir);
     if (code == 0 && !s->is_service && *socket_dir && access(socket_dir, F_OK)) {
-        code = place_make_dir(socket_dir, (struct rights){s->owner.user, s->owner.group, 0755}, e);
+        code = place_make_dir(socket_dir, (struct file_permissions){s->owner.user, s->owner.group, 0755}, e);
     }
     code = code ? code : plan_write(&s->plan, e);
     if (code == 0 && s->is_template && s->plan.written.size) {

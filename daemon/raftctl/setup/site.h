@@ -102,6 +102,6 @@ int site_write_settings(struct site *s, struct ctl_error *e);
 int site_lock(const char *file, struct ctl_error *e);
 
 /* Returns the owner and the mode for a node's private key file. */
-struct rights site_key_rights(const struct owner *o);
+struct file_permissions host_files_key_permissions(const struct owner *o);
 
 #endif

@@ -133,10 +133,10 @@ static void find_maps(struct memory *m)
     }
     while (m->maps_count < MAPS_MAX && getline(&line, &capacity, maps) >= 0) {
         struct map *map = &m->maps[m->maps_count];
-        char rights[5];
+        char permissions[5];
 
-        m->maps_count += sscanf(line, "%p-%p %4s", &map->start, &map->end, rights) == 3 &&
-                         strcmp(rights, "r--s") == 0 && strstr(line, "/data.mdb\n");
+        m->maps_count += sscanf(line, "%p-%p %4s", &map->start, &map->end, permissions) == 3 &&
+                         strcmp(permissions, "r--s") == 0 && strstr(line, "/data.mdb\n");
     }
     mem_free(line);
     (void)fclose(maps);

@@ -69,7 +69,7 @@ void show_overview_all(struct server *s, struct buf *out)
 
 /* Before the first page, show_status() updates the service records, so that they agree with the
  * other fields of each lock. */
-void show_locks(struct server *s, bool has_rights, const struct blob *from, struct buf *out)
+void show_locks(struct server *s, bool is_privileged, const struct blob *from, struct buf *out)
 {
     if (!from) {
         struct report_status status;
@@ -77,7 +77,7 @@ void show_locks(struct server *s, bool has_rights, const struct blob *from, stru
         show_status(s, true, &status);
     }
     struct jw j = jw_open(out);
-    const struct lock_view locks = view_of(s, has_rights ? LOCK_LIST_ALL : public_access(s));
+    const struct lock_view locks = view_of(s, is_privileged ? LOCK_LIST_ALL : public_access(s));
     struct node_public view;
 
     node_public_get(s->node, s->now, &view);
@@ -86,15 +86,15 @@ void show_locks(struct server *s, bool has_rights, const struct blob *from, stru
     jw_object_end(&j);
 }
 
-static void put_history(const struct server *s, bool has_rights, struct buf *out)
+static void put_history(const struct server *s, bool is_privileged, struct buf *out)
 {
     struct report_members members;
 
     show_members(s, &members);
     report_history(out, &s->leaders, &members, mono_wall_ms());
-    show_past_problems(s, has_rights, PAST_PROBLEMS_MAX, out);
-    show_failures(s, has_rights, out);
-    show_orders(s, has_rights, out);
+    show_past_problems(s, is_privileged, PAST_PROBLEMS_MAX, out);
+    show_failures(s, is_privileged, out);
+    show_orders(s, is_privileged, out);
 }
 
 void show_history(void *server, struct buf *out)
@@ -107,12 +107,12 @@ void show_history_all(const struct server *s, struct buf *out)
     put_history(s, true, out);
 }
 
-bool show_lock_history(const struct server *s, bool has_rights, struct cursor name, struct buf *out)
+bool show_lock_history(const struct server *s, bool is_privileged, struct cursor name, struct buf *out)
 {
-    if (!has_rights && public_access(s) == LOCK_LIST_NOTHING) {
+    if (!is_privileged && public_access(s) == LOCK_LIST_NOTHING) {
         return false;
     }
-    lock_changes_report(out, s->node, &s->leaders, name, mono_wall_ms(), has_rights);
+    lock_changes_report(out, s->node, &s->leaders, name, mono_wall_ms(), is_privileged);
     return true;
 }
 

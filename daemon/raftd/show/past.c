@@ -78,7 +78,7 @@ static int by_beginning(const void *first, const void *second)
                                       : (a > b) - (a < b);
 }
 
-void show_past_problems(const struct server *s, bool has_rights, uint32_t most, struct buf *out)
+void show_past_problems(const struct server *s, bool is_privileged, uint32_t most, struct buf *out)
 {
     const struct past_problem *shown[2 * PAST_PROBLEMS_MAX + PAST_MINOR_MAX];
     uint32_t count = 0, ended[PAST_RANKS] = {0};
@@ -94,28 +94,28 @@ void show_past_problems(const struct server *s, bool has_rights, uint32_t most, 
     qsort((void *)shown, count, sizeof(const struct past_problem *), by_beginning);
     jw_array(&j, "past_problems");
     for (uint32_t i = 0; i < count; i++) {
-        put_problem(&j, s, shown[i], has_rights);
+        put_problem(&j, s, shown[i], is_privileged);
     }
     jw_array_end(&j);
     jw_object_end(&j);
 }
 
-void show_failures(const struct server *s, bool has_rights, struct buf *out)
+void show_failures(const struct server *s, bool is_privileged, struct buf *out)
 {
     const struct past_problems *failures = &s->failures;
     struct jw j = jw_reopen(out);
 
     jw_array(&j, "failures");
     for (uint32_t i = 0; i < failures->count; i++) {
-        put_problem(&j, s, &failures->items[i], has_rights);
+        put_problem(&j, s, &failures->items[i], is_privileged);
     }
     jw_array_end(&j);
     jw_object_end(&j);
 }
 
-static void put_order(struct jw *j, const struct server *s, const struct order *o, bool has_rights)
+static void put_order(struct jw *j, const struct server *s, const struct order *o, bool is_privileged)
 {
-    const bool is_hidden = o->names_lock && !has_rights && !s->config->http_show_locks;
+    const bool is_hidden = o->names_lock && !is_privileged && !s->config->http_show_locks;
 
     jw_object(j, NULL);
     jw_u64(j, "at_ms", o->at_ms);
@@ -124,8 +124,8 @@ static void put_order(struct jw *j, const struct server *s, const struct order *
     jw_u64(j, "member", o->member);
     jw_str_or_null(j, "member_name", o->member_name);
     jw_bool(j, "member_left", !membership_find(raft_membership(node_raft(s->node)), o->member));
-    jw_str_or_null(j, "user", has_rights ? o->user : NULL);
-    jw_u64_or_null(j, "uid", has_rights && o->uid != ORDER_NO_UID, o->uid);
+    jw_str_or_null(j, "user", is_privileged ? o->user : NULL);
+    jw_u64_or_null(j, "uid", is_privileged && o->uid != ORDER_NO_UID, o->uid);
     jw_str(j, "result", !o->has_ended ? NULL : o->status ? "failed" : "succeeded");
     jw_u64_or_null(j, "status", o->has_ended, o->status);
     jw_str_or_null(j, "error", o->error);
@@ -133,13 +133,13 @@ static void put_order(struct jw *j, const struct server *s, const struct order *
     jw_object_end(j);
 }
 
-void show_orders(const struct server *s, bool has_rights, struct buf *out)
+void show_orders(const struct server *s, bool is_privileged, struct buf *out)
 {
     struct jw j = jw_reopen(out);
 
     jw_array(&j, "orders");
     for (uint32_t i = 0; i < s->orders.count; i++) {
-        put_order(&j, s, &s->orders.items[i], has_rights);
+        put_order(&j, s, &s->orders.items[i], is_privileged);
     }
     jw_array_end(&j);
     jw_object_end(&j);

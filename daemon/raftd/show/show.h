@@ -60,10 +60,10 @@ void show_overview_all(struct server *s, struct buf *out);
 void show_history_all(const struct server *s, struct buf *out);
 /* Appends one page of the list of locks as JSON. `from` is the name to start at, or NULL for the
  * first page. */
-void show_locks(struct server *s, bool has_rights, const struct blob *from, struct buf *out);
+void show_locks(struct server *s, bool is_privileged, const struct blob *from, struct buf *out);
 /* Appends the history of the lock `name` as JSON. Returns false and appends nothing if locks are
  * hidden from this client. */
-bool show_lock_history(const struct server *s, bool has_rights, struct cursor name,
+bool show_lock_history(const struct server *s, bool is_privileged, struct cursor name,
                        struct buf *out);
 bool show_lock_history_public(void *server, struct cursor name, struct buf *out);
 
@@ -72,9 +72,9 @@ bool show_lock_history_public(void *server, struct cursor name, struct buf *out)
 void show_past_turn(struct server *s);
 /* These three add a list to the JSON object at the end of `out`: the past problems, the failures of
  * services, and the audit records. `most` limits the number of ended problems of each rank. */
-void show_past_problems(const struct server *s, bool has_rights, uint32_t most, struct buf *out);
-void show_failures(const struct server *s, bool has_rights, struct buf *out);
-void show_orders(const struct server *s, bool has_rights, struct buf *out);
+void show_past_problems(const struct server *s, bool is_privileged, uint32_t most, struct buf *out);
+void show_failures(const struct server *s, bool is_privileged, struct buf *out);
+void show_orders(const struct server *s, bool is_privileged, struct buf *out);
 
 /* Logs the locks whose holder has changed. Call it after each turn of the loop. */
 void show_lock_log_lines(struct server *s);

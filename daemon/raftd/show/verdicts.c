@@ -11,7 +11,7 @@ static const struct {
 } texts[VOTER_VERDICTS] = {
     [VOTER_LACKS] = {"lacks", "@ lacks #"},
     [VOTER_SUSPECT] = {"suspect", "@ is suspect after a loss of #" RESTART_THERE},
-    [VOTER_NO_RIGHTS] = {"no_rights", "the instance of # on @ is that of an unprivileged user"},
+    [VOTER_UNPRIVILEGED] = {"no_rights", "the instance of # on @ is that of an unprivileged user"},
     [VOTER_LEARNER] = {"learner", "@ is a learner. To let it lead, run raftctl promote @"},
     [VOTER_SILENT] = {"silent", "@ does not answer"},
     [VOTER_UNABLE] = {"cannot_write", "@ cannot write, or has damaged files"},

@@ -39,7 +39,7 @@ static int fail_to_read(const char *path, int error, struct ctl_error *e)
 /* Returns an error if another user could change `part`, which is a component of the lock file's
  * path, and otherwise 0. A directory with the sticky bit, such as /tmp, is safe, because other
  * users cannot replace a file in it. */
-static int check_rights(const char *path, const char *part, const struct stat *st,
+static int check_permissions(const char *path, const char *part, const struct stat *st,
                         struct ctl_error *e)
 {
     const bool is_own = st->st_uid == 0 || st->st_uid == geteuid();
@@ -71,7 +71,7 @@ static int check_path(const char *path, struct ctl_error *e)
     (void)snprintf(whole, sizeof whole, "%s%s%s", target, *target ? "/" : "", path);
     for (size_t start = 0, end = 1, links = 0; start < end;) {
         (void)snprintf(part, sizeof part, "%.*s", (int)end, whole);
-        if (lstat(part, &st) ? fail_to_read(path, errno, e) : check_rights(path, part, &st, e)) {
+        if (lstat(part, &st) ? fail_to_read(path, errno, e) : check_permissions(path, part, &st, e)) {
             return e->code;
         }
         const ssize_t size = readlink(part, target, sizeof target);

@@ -263,13 +263,13 @@ static bool has_service_above(const struct application_table *t, enum applicatio
 /* Returns true if the current handover cannot wait for this program to stop, because that would
  * delay an application of a higher rank. Such an application either was on this host when the
  * handover began, or is waiting on the target. */
-bool node_is_outranked(const struct node *n, const struct application *app, bool has_rights)
+bool node_is_outranked(const struct node *n, const struct application *app, bool is_privileged)
 {
     const struct raft_view view = view_of(n);
     const bool counts = node_application_counts(n, app);
     const enum application_rank own = counts ? APPLICATION_OTHER : APPLICATION_TIMED;
 
-    if (!view.ends_programs || (counts && has_rights) || !has_service_above(&n->hosts.table, own)) {
+    if (!view.ends_programs || (counts && is_privileged) || !has_service_above(&n->hosts.table, own)) {
         return false;
     }
     return peer_host_count(n->handover.current.host, own) ||

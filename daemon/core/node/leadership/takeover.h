@@ -31,7 +31,7 @@ static inline enum voter_verdict takeover_obstacle(struct takeover_facts f)
            : f.is_drained       ? VOTER_DRAINED
            : f.is_full          ? VOTER_LOW_SPACE
            : f.lacks_instance   ? VOTER_LACKS
-           : f.lacks_privileges ? VOTER_NO_RIGHTS
+           : f.lacks_privileges ? VOTER_UNPRIVILEGED
            : f.has_failed       ? VOTER_SUSPECT
                                 : VOTER_NONE;
 }
@@ -46,7 +46,7 @@ static inline const char *takeover_obstacle_text(enum voter_verdict obstacle)
         [VOTER_DRAINED] = "is drained",
         [VOTER_LOW_SPACE] = "has a full disk",
         [VOTER_LACKS] = "has no instance",
-        [VOTER_NO_RIGHTS] = "has only an instance of an unprivileged user",
+        [VOTER_UNPRIVILEGED] = "has only an instance of an unprivileged user",
         [VOTER_SUSPECT] = "has an instance that has failed",
     };
 
