@@ -91,7 +91,7 @@ bool application_list_counts(const struct application_list *list, const struct a
     return !list->is_set;
 }
 
-const struct application_cell application_cell_empty = {.since_ms = APPLICATION_NEVER,
+const struct instance_status instance_status_empty = {.since_ms = APPLICATION_NEVER,
                                                         .gone_ms = APPLICATION_NEVER,
                                                         .lost_ms = APPLICATION_NEVER,
                                                         .failed_ms = APPLICATION_NEVER,
@@ -103,7 +103,7 @@ static uint32_t aged(uint32_t age_ms, mono_ms ms)
                                        : (uint32_t)min_u64(age_ms + ms, APPLICATION_LONG_AGO);
 }
 
-void application_cell_age(struct application_cell *c, mono_ms ms)
+void instance_status_age(struct instance_status *c, mono_ms ms)
 {
     c->since_ms = aged(c->since_ms, ms);
     c->gone_ms = aged(c->gone_ms, ms);

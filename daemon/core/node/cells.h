@@ -201,11 +201,11 @@ bool application_list_counts(const struct application_list *list,
 
 /* The status of one application on one member. A *loss* is the end of its last instance while the
  * member leads, other than for a handover. */
-struct application_cell {
+struct instance_status {
     /* Ages, or APPLICATION_NEVER: */
     /* since it connected; on the leader, at most since that member became leader */
     uint32_t since_ms;
-    uint32_t gone_ms; /* since the end of the last instance for which cell_works() held */
+    uint32_t gone_ms; /* since the end of the last instance for which instance_works() held */
     uint32_t lost_ms, failed_ms;
     /* since the first of the failed checks that end its current or last instance */
     uint32_t ailed_ms;
@@ -232,50 +232,50 @@ struct application_cell {
     bool has_given_up;
     uint32_t pid; /* of its last exec, which survives a restart of raftd; 0: not known */
 };
-extern const struct application_cell application_cell_empty;
-void application_cell_age(struct application_cell *c, mono_ms ms);
+extern const struct instance_status instance_status_empty;
+void instance_status_age(struct instance_status *c, mono_ms ms);
 
-static inline bool cell_is_connected(const struct application_cell *c)
+static inline bool instance_is_connected(const struct instance_status *c)
 {
     return c->since_ms != APPLICATION_NEVER;
 }
 
 /* Returns true if an instance is connected and counts as working. After a loss on a suspect leader,
  * the instance first has to run for APPLICATION_LASTS_MS. */
-static inline bool cell_works(const struct application_cell *c)
+static inline bool instance_works(const struct instance_status *c)
 {
-    return cell_is_connected(c) &&
+    return instance_is_connected(c) &&
            !(c->cause && c->suspect_ms && c->since_ms < APPLICATION_LASTS_MS);
 }
 
 /* Returns true if the first instance is connected and can replace `other`. Any user can claim any
  * name, so only a privileged instance can replace a privileged one. */
-static inline bool cell_replaces(const struct application_cell *copy,
-                                 const struct application_cell *other)
+static inline bool instance_replaces(const struct instance_status *copy,
+                                 const struct instance_status *other)
 {
-    return cell_is_connected(copy) && (copy->is_trusted || !other->is_trusted);
+    return instance_is_connected(copy) && (copy->is_trusted || !other->is_trusted);
 }
 
-static inline uint32_t cell_ended_ms(const struct application_cell *c)
+static inline uint32_t instance_ended_ms(const struct instance_status *c)
 {
     return min_u32(c->gone_ms, c->lost_ms);
 }
 
 /* Returns the age of the application's last crash or failure. A later stop does not count. */
-static inline uint32_t cell_crashed_ms(const struct application_cell *c)
+static inline uint32_t instance_crashed_ms(const struct instance_status *c)
 {
     return c->crashes && c->has_crashed ? c->lost_ms : c->failed_ms;
 }
 
 /* Returns true if an instance is connected, or ended so recently that it may be restarting. */
-static inline bool cell_is_recent(const struct application_cell *c)
+static inline bool instance_is_recent(const struct instance_status *c)
 {
-    return cell_is_connected(c) || cell_ended_ms(c) < APPLICATION_LASTS_MS;
+    return instance_is_connected(c) || instance_ended_ms(c) < APPLICATION_LASTS_MS;
 }
 
 struct application_entry { /* an instance list is a blob of these */
     struct application_key key;
-    struct application_cell cell;
+    struct instance_status status;
     /* Facts of the current instance. If it reports no cause, they have the cause of the last
      * end. */
     struct instance_facts facts;

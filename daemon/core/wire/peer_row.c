@@ -10,31 +10,31 @@ struct row_memory {
 };
 
 /* Encodes the status of one instance. Ages are sent plus 1, so that APPLICATION_NEVER becomes 0. */
-static void cell_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
+static void instance_status_encode(const struct application_entry *e, Raftd__Peer__Cell *m)
 {
     raftd__peer__cell__init(m);
     m->kind = e->key.kind;
     m->number = e->key.number;
     m->name = field_text(e->key.name, sizeof e->key.name);
-    m->since = e->cell.since_ms + 1;
-    m->gone = e->cell.gone_ms + 1;
-    m->lost = e->cell.lost_ms + 1;
-    m->failed = e->cell.failed_ms + 1;
-    m->ailed = e->cell.ailed_ms + 1;
-    m->suspect_ms = e->cell.suspect_ms;
-    m->failures = e->cell.failures;
-    m->crashes = e->cell.crashes;
-    m->finishes = e->cell.finishes;
-    m->cause = e->cell.cause;
-    m->trusted = e->cell.is_trusted;
-    m->starting = e->cell.is_starting;
-    m->crashed = e->cell.has_crashed;
-    m->failed_again = e->cell.failed_again;
-    m->start_ms = e->cell.start_ms;
-    m->needs_repair = e->cell.needs_repair;
-    m->has_run = e->cell.has_run;
-    m->gave_up = e->cell.has_given_up;
-    m->pid = e->cell.pid;
+    m->since = e->status.since_ms + 1;
+    m->gone = e->status.gone_ms + 1;
+    m->lost = e->status.lost_ms + 1;
+    m->failed = e->status.failed_ms + 1;
+    m->ailed = e->status.ailed_ms + 1;
+    m->suspect_ms = e->status.suspect_ms;
+    m->failures = e->status.failures;
+    m->crashes = e->status.crashes;
+    m->finishes = e->status.finishes;
+    m->cause = e->status.cause;
+    m->trusted = e->status.is_trusted;
+    m->starting = e->status.is_starting;
+    m->crashed = e->status.has_crashed;
+    m->failed_again = e->status.failed_again;
+    m->start_ms = e->status.start_ms;
+    m->needs_repair = e->status.needs_repair;
+    m->has_run = e->status.has_run;
+    m->gave_up = e->status.has_given_up;
+    m->pid = e->status.pid;
 }
 
 Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
@@ -50,7 +50,7 @@ Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
     rd_assert(m->row.n_cells <= APPLICATION_ROW_MAX);
     for (uint32_t i = 0; i < m->row.n_cells; i++) {
         m->pointers[i] = &m->cells[i];
-        cell_encode(application_row_entry(row, i), &m->cells[i]);
+        instance_status_encode(application_row_entry(row, i), &m->cells[i]);
     }
     const size_t size = raftd__peer__row__get_packed_size(&m->row);
     if (size > *room) {
@@ -90,11 +90,11 @@ static bool is_known(const Raftd__Peer__Cell *m)
                : m->kind < KIND_NAMED && m->number < APPLICATION_NUMBERS_MAX && m->name.len == 0;
 }
 
-static void cell_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
+static void instance_status_decode(const Raftd__Peer__Cell *m, struct application_entry *e)
 {
     *e =
         (struct application_entry){.key = {.kind = m->kind, .number = m->number},
-                                   .cell = {.since_ms = m->since - 1,
+                                   .status = {.since_ms = m->since - 1,
                                             .gone_ms = m->gone - 1,
                                             .lost_ms = m->lost - 1,
                                             .failed_ms = m->failed - 1,
@@ -124,7 +124,7 @@ struct blob *peer_row_decode(const Raftd__Peer__Row *m)
 
     for (size_t i = 0; m && i < m->n_cells && count < APPLICATION_ROW_MAX; i++) {
         if (is_known(m->cells[i])) {
-            cell_decode(m->cells[i], &row[count++]);
+            instance_status_decode(m->cells[i], &row[count++]);
         }
     }
     return m ? blob_copy(row, count * sizeof *row) : NULL;

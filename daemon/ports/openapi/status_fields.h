@@ -216,7 +216,7 @@
     ROW_BOOL("needs_lock", r->needs_lock, "True if it is down, and waits only on voters that lack another application.") \
     ROW_U64("finishes", r->finishes, "How often it has finished on this leader, if it is a job.") \
     ROW_U64("proving_ms", r->proving_ms, "After a failure, how much longer the new copy has to run until it counts as sound. It does not shrink while that copy is starting. Otherwise 0.") \
-    ROW_U64_IF("runs_on", cell_is_connected(own), s->public.leader, "The id of the leader, if that has a copy.") \
+    ROW_U64_IF("runs_on", instance_is_connected(own), s->public.leader, "The id of the leader, if that has a copy.") \
     ROW_U64_IF("age_ms", r->state && own->since_ms < APPLICATION_LONG_AGO, own->since_ms, "For how long that copy has run, if that is known.") \
     ROW_U64_IF("start_limit_ms", r->is_starting && own->start_ms, own->start_ms, "The time in which that copy has to pass its check, while it is starting.") \
     ROW_WRITTEN_BY(put_waiting_members(j, s, r), FIELD("waits_on", F_INTEGER | F_LIST, "The ids of the other members with a copy, as they have reported last.")) \

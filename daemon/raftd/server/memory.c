@@ -33,34 +33,34 @@ struct memory {
  * used. In the heap, each would lie among the blocks of a connection, and keep a page after that
  * connection has ended ---- */
 
-static union cell {
-    union cell *next; /* while it is free */
+static union pool_block {
+    union pool_block *next; /* while it is free */
     max_align_t aligned;
     uint8_t bytes[32];
-} cells[1 << 16], *free_cells;
-static size_t cells_begun; /* blocks that were ever used; the later ones take no memory yet */
+} pool[1 << 16], *free_blocks;
+static size_t pool_used; /* blocks that were ever used; the later ones take no memory yet */
 
-static bool is_cell(const void *block)
+static bool is_in_pool(const void *block)
 {
-    return (uintptr_t)block - (uintptr_t)cells < sizeof cells;
+    return (uintptr_t)block - (uintptr_t)pool < sizeof pool;
 }
 
 static void *event_alloc(size_t size)
 {
-    union cell *cell = free_cells;
+    union pool_block *block = free_blocks;
 
-    if (size > sizeof *cell || (!cell && cells_begun == sizeof cells / sizeof *cells)) {
+    if (size > sizeof *block || (!block && pool_used == sizeof pool / sizeof *pool)) {
         return mem_alloc(size);
     }
-    free_cells = cell ? cell->next : NULL;
-    return cell ? cell : &cells[cells_begun++];
+    free_blocks = block ? block->next : NULL;
+    return block ? block : &pool[pool_used++];
 }
 
 static void event_release(void *block)
 {
-    if (is_cell(block)) {
-        ((union cell *)block)->next = free_cells;
-        free_cells = block;
+    if (is_in_pool(block)) {
+        ((union pool_block *)block)->next = free_blocks;
+        free_blocks = block;
     } else {
         mem_free(block);
     }
@@ -68,10 +68,10 @@ static void event_release(void *block)
 
 static void *event_resize(void *block, size_t size)
 {
-    if (!is_cell(block)) {
+    if (!is_in_pool(block)) {
         return mem_realloc(block, size);
     }
-    void *moved = memcpy(mem_alloc(size), block, min_u64(size, sizeof *cells));
+    void *moved = memcpy(mem_alloc(size), block, min_u64(size, sizeof *pool));
 
     event_release(block);
     return moved;

@@ -11,26 +11,26 @@
     for (const struct report_member *(m) = (s)->members.rows;                                      \
          (m) < (s)->members.rows + (s)->members.count; (m)++)
 
-static const struct application_cell *cell_of(const struct report_status *s,
+static const struct instance_status *instance_status_of(const struct report_status *s,
                                               const struct application_row *r, raft_id member)
 {
-    return table_cell_on(s->application.table, r->column, member);
+    return table_status_on(s->application.table, r->column, member);
 }
 
 struct application_copy application_copy(const struct report_status *s,
                                          const struct application_row *r, raft_id member)
 {
-    const struct application_cell *c = cell_of(s, r, member);
-    const uint32_t failed_ms = cell_crashed_ms(c);
+    const struct instance_status *c = instance_status_of(s, r, member);
+    const uint32_t failed_ms = instance_crashed_ms(c);
     const bool leads = member == s->public.leader;
-    struct application_copy copy = {.runs = cell_is_connected(c) && leads,
-                                    .waits = cell_is_connected(c) && !leads};
+    struct application_copy copy = {.runs = instance_is_connected(c) && leads,
+                                    .waits = instance_is_connected(c) && !leads};
 
     MEMBER_EACH (m, s) { /* the last report of a silent member may no longer be true */
         copy.waits &= m->id != member || m->answers != REPORT_NO;
     }
     if (member == s->application.starved.member && s->application.starved.age_ms < c->lost_ms &&
-        (cell_is_connected(c) || c->gone_ms < APPLICATION_MEMORY_MS)) {
+        (instance_is_connected(c) || c->gone_ms < APPLICATION_MEMORY_MS)) {
         copy.loss = LOSS_MAJORITY;
         copy.loss_ms = s->application.starved.age_ms;
     } else if (c->cause == HANDOVER_REASON_MAJORITY && c->gone_ms < APPLICATION_MEMORY_MS) {
@@ -64,10 +64,10 @@ static bool shows_start(const struct application_row *r)
  * for a while after the last failure, so the phrase then says what has happened since. */
 static const char *verb_of(const struct report_status *s, const struct application_row *r)
 {
-    const struct application_cell *own = cell_of(s, r, s->public.leader);
+    const struct instance_status *own = instance_status_of(s, r, s->public.leader);
 
     if (r->state == APPLICATION_FAILING && own->lost_ms >= SERVICE_RESTART_MS) {
-        return !cell_is_connected(own) ? "has not been restarted"
+        return !instance_is_connected(own) ? "has not been restarted"
                : r->is_starting        ? "is starting"
                                        : "has run for less than 10s";
     }
@@ -279,9 +279,9 @@ static bool put_verdict(const struct report_status *s, const struct application_
 static bool is_known(const struct report_status *s, const struct application_row *r)
 {
     MEMBER_EACH (m, s) {
-        const struct application_cell *c = cell_of(s, r, m->id);
+        const struct instance_status *c = instance_status_of(s, r, m->id);
 
-        if (cell_is_connected(c) || cell_ended_ms(c) != APPLICATION_NEVER) {
+        if (instance_is_connected(c) || instance_ended_ms(c) != APPLICATION_NEVER) {
             return true;
         }
     }
@@ -460,7 +460,7 @@ static bool needs_lock(const struct report_status *s, const struct application_r
  * moves after a crash, the next instance still needs the whole time. */
 static uint32_t proving_ms(const struct report_status *s, const struct application_row *r)
 {
-    const struct application_cell *own = cell_of(s, r, s->public.leader);
+    const struct instance_status *own = instance_status_of(s, r, s->public.leader);
 
     return r->state == APPLICATION_MOVING && own->crashes ? APPLICATION_LASTS_MS
                                                           : r->column->proving_ms;
@@ -476,12 +476,12 @@ static struct application_row row_of(const struct report_status *s, const struct
     if (all->state) {
         r.state = a->state;
         r.is_down = application_is_down(all->state) && a->is_down;
-        r.finishes = cell_of(s, &r, s->public.leader)->finishes;
-        r.is_starting = cell_of(s, &r, s->public.leader)->is_starting;
+        r.finishes = instance_status_of(s, &r, s->public.leader)->finishes;
+        r.is_starting = instance_status_of(s, &r, s->public.leader)->is_starting;
         r.proving_ms = proving_ms(s, &r);
     } else {
         MEMBER_EACH (m, s) {
-            if (a->key.kind == KIND_NAMED || cell_is_recent(cell_of(s, &r, m->id))) {
+            if (a->key.kind == KIND_NAMED || instance_is_recent(instance_status_of(s, &r, m->id))) {
                 r.state = APPLICATION_UNKNOWN;
             }
         }
@@ -560,7 +560,7 @@ void application_list_put(struct jw *j, const struct report_status *s)
     view.is_privileged = s->is_privileged;
     jw_array(j, "applications");
     APPLICATION_ROW_EACH (r, s) {
-        const struct application_cell *own = cell_of(s, r, s->public.leader);
+        const struct instance_status *own = instance_status_of(s, r, s->public.leader);
 
         summary.size = 0;
         put_summary(s, r, &summary);

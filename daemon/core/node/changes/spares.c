@@ -78,13 +78,13 @@ static bool lacks_application(const struct node *n, raft_id voter, raft_id learn
     const bool is_known = place < t->members_count && t->members[place].has_row;
 
     TABLE_EACH (a, t) {
-        const struct application_cell *old = &a->on[place], *own = table_cell_on(t, a, learner);
+        const struct instance_status *old = &a->on[place], *own = table_status_on(t, a, learner);
         const bool had =
-            !is_known || cell_is_connected(old) || cell_ended_ms(old) != APPLICATION_NEVER;
+            !is_known || instance_is_connected(old) || instance_ended_ms(old) != APPLICATION_NEVER;
         const bool counts = a->state != APPLICATION_NONE && a->rank != APPLICATION_TIMED &&
                             !a->is_stray && !a->is_lone_name;
 
-        if (had && counts && (!cell_replaces(own, old) || own->needs_repair)) {
+        if (had && counts && (!instance_replaces(own, old) || own->needs_repair)) {
             return true;
         }
     }

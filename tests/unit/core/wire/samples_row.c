@@ -41,23 +41,23 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     } else {
         e->key.number = (uint32_t)prng_range(p, 0, APPLICATION_NUMBERS_MAX);
     }
-    e->cell.since_ms = sample_age(p);
-    e->cell.gone_ms = sample_age(p);
-    e->cell.lost_ms = sample_age(p);
-    e->cell.failed_ms = sample_age(p);
-    e->cell.suspect_ms = (uint32_t)sample_number(p);
-    e->cell.failures = (uint32_t)sample_number(p);
-    e->cell.crashes = (uint32_t)sample_number(p);
-    e->cell.finishes = (uint32_t)sample_number(p);
-    e->cell.cause = (enum handover_reason)prng_range(p, 0, HANDOVER_REASONS);
-    e->cell.is_trusted = prng_chance(p, 500000);
-    e->cell.is_starting = prng_chance(p, 500000);
-    e->cell.has_crashed = prng_chance(p, 500000);
-    e->cell.failed_again = prng_chance(p, 500000);
-    e->cell.has_given_up = prng_chance(p, 500000);
-    e->cell.pid = (uint32_t)sample_number(p);
-    e->cell.start_ms = (uint32_t)sample_number(p);
-    e->cell.ailed_ms = (uint32_t)sample_number(p);
+    e->status.since_ms = sample_age(p);
+    e->status.gone_ms = sample_age(p);
+    e->status.lost_ms = sample_age(p);
+    e->status.failed_ms = sample_age(p);
+    e->status.suspect_ms = (uint32_t)sample_number(p);
+    e->status.failures = (uint32_t)sample_number(p);
+    e->status.crashes = (uint32_t)sample_number(p);
+    e->status.finishes = (uint32_t)sample_number(p);
+    e->status.cause = (enum handover_reason)prng_range(p, 0, HANDOVER_REASONS);
+    e->status.is_trusted = prng_chance(p, 500000);
+    e->status.is_starting = prng_chance(p, 500000);
+    e->status.has_crashed = prng_chance(p, 500000);
+    e->status.failed_again = prng_chance(p, 500000);
+    e->status.has_given_up = prng_chance(p, 500000);
+    e->status.pid = (uint32_t)sample_number(p);
+    e->status.start_ms = (uint32_t)sample_number(p);
+    e->status.ailed_ms = (uint32_t)sample_number(p);
 }
 
 struct blob *sample_row(struct prng *p, uint32_t cells_max)

@@ -44,7 +44,7 @@ static uint32_t kept(size_t count, uint32_t kind, uint32_t number, char letter, 
     struct blob *row = peer_row_decode(&m);
     const uint32_t found = application_row_count(row);
     assert_non_null(row);
-    assert_true(!found || application_row_entry(row, 0)->cell.cause == HANDOVER_REASON_STOPPED);
+    assert_true(!found || application_row_entry(row, 0)->status.cause == HANDOVER_REASON_STOPPED);
     blob_unref(row);
     return found;
 }
@@ -75,7 +75,7 @@ static struct blob *row_of(uint32_t count, size_t name_size)
         row[i] = (struct application_entry){
             .key = {.kind = name_size ? KIND_NAMED : i / APPLICATION_NUMBERS_MAX,
                     .number = name_size ? 0 : i % APPLICATION_NUMBERS_MAX},
-            .cell = {0, APPLICATION_NEVER, APPLICATION_NEVER, .failed_ms = APPLICATION_NEVER}};
+            .status = {0, APPLICATION_NEVER, APPLICATION_NEVER, .failed_ms = APPLICATION_NEVER}};
         memset(row[i].key.name, 'a', name_size);
     }
     return blob_copy(row, count * sizeof *row);
