@@ -61,7 +61,7 @@ const struct listed_host *listed_unready_on(const struct listed_lock *lock,
 /* Returns how many instances (holder and standbys) the lock would have left without `member`, or
  * UINT64_MAX if it would lose none. An unavailable candidate on that member counts as a loss,
  * because it would be a standby again if the member recovered. */
-uint64_t listed_copies_without(const struct listed_lock *lock, uint32_t member);
+uint64_t listed_instances_without(const struct listed_lock *lock, uint32_t member);
 /* Returns true if the lock is free, and all its candidates, at least one, are on `member`. */
 bool listed_waits_only_on(const struct listed_lock *lock, uint32_t member);
 

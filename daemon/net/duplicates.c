@@ -27,7 +27,7 @@ static bool duplicate_differs(const struct peer_hello *a, const struct peer_hell
     return a->process != 0 && b->process != 0 && a->process != b->process;
 }
 
-static int duplicate_say_copies(const struct link *l, const struct conn *dialler,
+static int refuse_running_copy(const struct link *l, const struct conn *dialler,
                                 struct peer_refusal *refusal)
 {
     (void)snprintf(refusal->why, sizeof refusal->why,
@@ -91,7 +91,7 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
         return duplicate_ask(l, hello, !duplicate_differs(hello, l->hello), refusal);
     }
     l->copy = hello->process;
-    return duplicate_say_copies(l, dialler, refusal);
+    return refuse_running_copy(l, dialler, refusal);
 }
 
 /* Returns true if the process on our link and the one with a higher incarnation on `in` are both
@@ -128,7 +128,7 @@ void duplicate_settle(struct link *l)
         link_poke(l, in->hello->incarnation);
     } else {
         l->copy = in->hello->process;
-        (void)duplicate_say_copies(l, in->conn, &refusal);
+        (void)refuse_running_copy(l, in->conn, &refusal);
         inbound_refuse(in, in->hello, &refusal);
     }
 }

@@ -250,10 +250,10 @@ static inline bool instance_works(const struct instance_status *c)
 
 /* Returns true if the first instance is connected and can replace `other`. Any user can claim any
  * name, so only a privileged instance can replace a privileged one. */
-static inline bool instance_replaces(const struct instance_status *copy,
+static inline bool instance_replaces(const struct instance_status *instance,
                                  const struct instance_status *other)
 {
-    return instance_is_connected(copy) && (copy->is_trusted || !other->is_trusted);
+    return instance_is_connected(instance) && (instance->is_trusted || !other->is_trusted);
 }
 
 static inline uint32_t instance_ended_ms(const struct instance_status *c)

@@ -227,8 +227,8 @@
 /* An element of an application's `losses`, written by put_losses(). `m` is the member. */
 #define APPLICATION_LOSS_FIELDS \
     ROW_U64("member", m->id, "The id of the member.") \
-    ROW_TEXT("cause", causes[copy.loss], "`failed`, `stopped` or `lost_majority`.") \
-    ROW_U64("age_ms", copy.loss_ms, "The time since then.")
+    ROW_TEXT("cause", causes[instance.loss], "`failed`, `stopped` or `lost_majority`.") \
+    ROW_U64("age_ms", instance.loss_ms, "The time since then.")
 
 /* clang-format on */
 

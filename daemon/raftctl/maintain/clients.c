@@ -55,7 +55,7 @@ static bool has_application(const struct cluster_view *v, const char *label)
     if (!label[0]) {
         return self && self->has_application;
     }
-    return applications_view_find(&view, label)->copies & cluster_view_bit(v, v->self);
+    return applications_view_find(&view, label)->instances & cluster_view_bit(v, v->self);
 }
 
 /* Returns the group for the directory of a listed key, or NULL if the key does not count. Before

@@ -194,7 +194,7 @@ void observation_put_obstacle(const struct observation *l, enum obstacle obstacl
                                                        [OBSTACLE_APPLICATION] = put_no_successor,
                                                        [OBSTACLE_UNNAMED] = put_no_successor,
                                                        [OBSTACLE_UNPRIVILEGED] = put_unprivileged,
-                                                       [OBSTACLE_LAST_COPY] = put_no_successor,
+                                                       [OBSTACLE_LAST_INSTANCE] = put_no_successor,
                                                        [OBSTACLE_TURN] = put_turn,
                                                        [OBSTACLE_REFUSED_START] = put_refused_start,
                                                        [OBSTACLE_BUSY] = put_busy,

@@ -45,7 +45,7 @@ void take_out_report_locks(struct take_out *t); /* Prints each lock whose messag
 /* Warns about the locks in whose queues a removed member still is. */
 void take_out_report_leftovers(struct take_out *t);
 void take_out_warn_of_ca_key(struct take_out *t);
-void take_out_warn_of_last_copies(struct take_out *t);
+void take_out_warn_of_last_instances(struct take_out *t);
 void take_out_warn_of_applications(struct take_out *t);
 void take_out_warn_of_unsteady(struct take_out *t);
 void take_out_warn_of_sites(struct take_out *t);

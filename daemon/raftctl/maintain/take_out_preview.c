@@ -135,7 +135,7 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
     assume_promotion(t);
     take_out_warn_of_ca_key(t);
     take_out_report(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
-    take_out_warn_of_last_copies(t);
+    take_out_warn_of_last_instances(t);
     take_out_warn_of_sites(t);
     *obstacles = obstacles_of_quorum(t) | obstacle_of_outage(t) |
                  (t->drain->obstacles & ~obstacle_if(is_silent, OBSTACLE_STUCK));

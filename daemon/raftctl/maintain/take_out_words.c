@@ -107,12 +107,12 @@ static void warn_of_lone_client(struct take_out *t)
     clients_done(&clients);
 }
 
-void take_out_warn_of_last_copies(struct take_out *t)
+void take_out_warn_of_last_instances(struct take_out *t)
 {
     const struct locks_view *list = &t->drain->list;
 
     for (uint32_t i = 0; i < list->count; i++) {
-        if (listed_copies_without(&list->locks[i], t->machine.member) == 1) {
+        if (listed_instances_without(&list->locks[i], t->machine.member) == 1) {
             warn(t, json_sprintf("%s: loses its last standby. Start raftctl lock on another host",
                                  list->locks[i].label));
         } else if (listed_waits_only_on(&list->locks[i], t->machine.member)) {
@@ -295,7 +295,7 @@ static void warn_of_unlisted(struct take_out *t)
 static void report_plan(struct take_out *t)
 {
     take_out_report_locks(t);
-    take_out_warn_of_last_copies(t);
+    take_out_warn_of_last_instances(t);
     if (t->machine.newcomer) { /* the newcomer votes now */
         take_out_warn_of_applications(t);
     }

@@ -17,33 +17,33 @@ static const struct instance_status *instance_status_of(const struct report_stat
     return table_status_on(s->application.table, r->column, member);
 }
 
-struct application_copy application_copy(const struct report_status *s,
+struct application_instance application_instance_on(const struct report_status *s,
                                          const struct application_row *r, raft_id member)
 {
     const struct instance_status *c = instance_status_of(s, r, member);
     const uint32_t failed_ms = instance_crashed_ms(c);
     const bool leads = member == s->public.leader;
-    struct application_copy copy = {.runs = instance_is_connected(c) && leads,
+    struct application_instance instance = {.runs = instance_is_connected(c) && leads,
                                     .waits = instance_is_connected(c) && !leads};
 
     MEMBER_EACH (m, s) { /* the last report of a silent member may no longer be true */
-        copy.waits &= m->id != member || m->answers != REPORT_NO;
+        instance.waits &= m->id != member || m->answers != REPORT_NO;
     }
     if (member == s->application.starved.member && s->application.starved.age_ms < c->lost_ms &&
         (instance_is_connected(c) || c->gone_ms < APPLICATION_MEMORY_MS)) {
-        copy.loss = LOSS_MAJORITY;
-        copy.loss_ms = s->application.starved.age_ms;
+        instance.loss = LOSS_MAJORITY;
+        instance.loss_ms = s->application.starved.age_ms;
     } else if (c->cause == HANDOVER_REASON_MAJORITY && c->gone_ms < APPLICATION_MEMORY_MS) {
-        copy.loss = LOSS_MAJORITY;
-        copy.loss_ms = c->gone_ms;
+        instance.loss = LOSS_MAJORITY;
+        instance.loss_ms = c->gone_ms;
     } else if (failed_ms < (c->suspect_ms ? APPLICATION_LONG_AGO : APPLICATION_MEMORY_MS)) {
-        copy.loss = LOSS_FAILED;
-        copy.loss_ms = failed_ms;
+        instance.loss = LOSS_FAILED;
+        instance.loss_ms = failed_ms;
     } else if (c->lost_ms < APPLICATION_MEMORY_MS) {
-        copy.loss = c->crashes ? LOSS_FAILED : LOSS_STOPPED;
-        copy.loss_ms = c->lost_ms;
+        instance.loss = c->crashes ? LOSS_FAILED : LOSS_STOPPED;
+        instance.loss_ms = c->lost_ms;
     }
-    return copy;
+    return instance;
 }
 
 /* ---- Sentences ---- */
@@ -83,18 +83,18 @@ static const char *obstacle_of(const struct report_status *s, const struct repor
     return takeover_obstacle_text(table_obstacle(t, NULL, table_place_of(t, m->id), ability));
 }
 
-static void put_loss(const char *before, struct application_copy copy, struct buf *out)
+static void put_loss(const char *before, struct application_instance instance, struct buf *out)
 {
-    buf_printf(out, "%s %s %s ago", before, copy.loss == LOSS_FAILED ? "failed" : "stopped",
-               human_duration_text(copy.loss_ms).text);
+    buf_printf(out, "%s %s %s ago", before, instance.loss == LOSS_FAILED ? "failed" : "stopped",
+               human_duration_text(instance.loss_ms).text);
 }
 
 static bool has_no_instance(const struct report_status *s, const struct application_row *r)
 {
     MEMBER_EACH (m, s) {
-        const struct application_copy copy = application_copy(s, r, m->id);
+        const struct application_instance instance = application_instance_on(s, r, m->id);
 
-        if (copy.runs || copy.waits) {
+        if (instance.runs || instance.waits) {
             return false;
         }
     }
@@ -103,24 +103,24 @@ static bool has_no_instance(const struct report_status *s, const struct applicat
 
 /* Returns the instance on `member` as the sentences describe it. If no host has an instance, a
  * failure from before the present outage is left out, because it would be taken for the cause. */
-static struct application_copy described_instance(const struct report_status *s,
+static struct application_instance described_instance(const struct report_status *s,
                                                   const struct application_row *r, raft_id member)
 {
-    struct application_copy copy = application_copy(s, r, member);
+    struct application_instance instance = application_instance_on(s, r, member);
 
-    if (copy.loss == LOSS_FAILED && r->record && service_is_in_outage(&r->record->status) &&
+    if (instance.loss == LOSS_FAILED && r->record && service_is_in_outage(&r->record->status) &&
         has_no_instance(s, r) &&
-        copy.loss_ms > SERVICE_SETTLE_MS + service_age_ms(&r->record->status, SERVICE_WENT_DOWN,
+        instance.loss_ms > SERVICE_SETTLE_MS + service_age_ms(&r->record->status, SERVICE_WENT_DOWN,
                                                           s->application.view.now)) {
-        copy.loss = LOSS_NONE;
+        instance.loss = LOSS_NONE;
     }
-    return copy;
+    return instance;
 }
 
 static void put_state(const struct report_status *s, const struct application_row *r,
                       struct buf *out)
 {
-    const struct application_copy own = described_instance(s, r, s->public.leader);
+    const struct application_instance own = described_instance(s, r, s->public.leader);
 
     buf_put_str(out, verb_of(s, r));
     if (r->state == APPLICATION_UNKNOWN) {
@@ -159,12 +159,12 @@ static void put_awaited_stops(const struct report_status *s, const struct applic
 {
     uint32_t count = 0;
 
-    if (r->state != APPLICATION_MOVING || application_copy(s, r, s->public.leader).runs) {
+    if (r->state != APPLICATION_MOVING || application_instance_on(s, r, s->public.leader).runs) {
         return;
     }
     APPLICATION_ROW_EACH (other, s) {
         if (other->state == APPLICATION_MOVING &&
-            application_copy(s, other, s->public.leader).runs) {
+            application_instance_on(s, other, s->public.leader).runs) {
             buf_printf(out, "%s%s", count++ ? " and " : ". It cannot start again until ",
                        application_label(&other->column->key).text);
         }
@@ -184,15 +184,15 @@ static bool put_standbys(const struct report_status *s, const struct application
     bool could_lead = false;
 
     MEMBER_EACH (m, s) {
-        const struct application_copy copy = application_copy(s, r, m->id);
+        const struct application_instance instance = application_instance_on(s, r, m->id);
 
-        if (copy.waits) {
+        if (instance.waits) {
             buf_put_str(out, out->size > begin ? ", and on " : ". It waits on ");
             buf_put_str(out, m->label.text);
             if (obstacle_of(s, m)) {
                 buf_printf(out, ", which %s", obstacle_of(s, m));
-            } else if (copy.loss == LOSS_FAILED) {
-                put_loss(", where it", copy, out);
+            } else if (instance.loss == LOSS_FAILED) {
+                put_loss(", where it", instance, out);
             }
             could_lead |= !obstacle_of(s, m) && r->column->rank != APPLICATION_TIMED;
         }
@@ -204,15 +204,15 @@ static void put_other_losses(const struct report_status *s, const struct applica
                              struct buf *out)
 {
     MEMBER_EACH (m, s) {
-        const struct application_copy copy = described_instance(s, r, m->id);
-        const bool is_said = m->id == s->public.leader || (copy.waits && !obstacle_of(s, m));
+        const struct application_instance instance = described_instance(s, r, m->id);
+        const bool is_said = m->id == s->public.leader || (instance.waits && !obstacle_of(s, m));
 
-        if (copy.loss == LOSS_MAJORITY) {
+        if (instance.loss == LOSS_MAJORITY) {
             buf_put_str(out, ". ");
             buf_put_str(out, m->label.text);
-            buf_printf(out, " lost the majority %s ago", human_duration_text(copy.loss_ms).text);
-        } else if (copy.loss == LOSS_FAILED && !is_said) {
-            put_loss(". It", copy, out);
+            buf_printf(out, " lost the majority %s ago", human_duration_text(instance.loss_ms).text);
+        } else if (instance.loss == LOSS_FAILED && !is_said) {
+            put_loss(". It", instance, out);
             buf_put_str(out, " on ");
             buf_put_str(out, m->label.text);
         }
@@ -222,7 +222,7 @@ static void put_other_losses(const struct report_status *s, const struct applica
 static bool waits_on_voter(const struct report_status *s, const struct application_row *r,
                            const struct report_member *m)
 {
-    return m->role == RAFT_VOTER && application_copy(s, r, m->id).waits;
+    return m->role == RAFT_VOTER && application_instance_on(s, r, m->id).waits;
 }
 
 /* Returns true if the same program seems to run as another application, so that starting it on the
@@ -373,8 +373,8 @@ static void put_awaited(const struct report_status *s, const struct application_
 {
     APPLICATION_ROW_EACH (other, s) {
         if (r->state == APPLICATION_MOVING && other != r &&
-            !application_copy(s, r, s->public.leader).runs &&
-            application_copy(s, other, s->public.leader).runs) {
+            !application_instance_on(s, r, s->public.leader).runs &&
+            application_instance_on(s, other, s->public.leader).runs) {
             buf_printf(out, ". The move waits until %s has stopped",
                        application_label(&other->column->key).text);
             return;
@@ -527,7 +527,7 @@ static void put_waiting_members(struct jw *j, const struct report_status *s,
 {
     jw_array(j, "waits_on");
     MEMBER_EACH (m, s) {
-        if (application_copy(s, r, m->id).waits) {
+        if (application_instance_on(s, r, m->id).waits) {
             jw_u64(j, NULL, m->id);
         }
     }
@@ -541,9 +541,9 @@ static void put_losses(struct jw *j, const struct report_status *s, const struct
 
     jw_array(j, "losses");
     MEMBER_EACH (m, s) {
-        const struct application_copy copy = application_copy(s, r, m->id);
+        const struct application_instance instance = application_instance_on(s, r, m->id);
 
-        if (copy.loss) {
+        if (instance.loss) {
             jw_object(j, NULL);
             APPLICATION_LOSS_FIELDS;
             jw_object_end(j);

@@ -12,12 +12,12 @@
 enum application_loss { LOSS_NONE, LOSS_STOPPED, LOSS_FAILED, LOSS_MAJORITY };
 
 /* Returns whether the application runs or waits on `member`, and how it recently ended there. */
-struct application_copy { /* the instance of an application on one member */
+struct application_instance { /* the instance of an application on one member */
     bool runs, waits;
     enum application_loss loss;
     uint32_t loss_ms; /* time since that loss */
 };
-struct application_copy application_copy(const struct report_status *s,
+struct application_instance application_instance_on(const struct report_status *s,
                                          const struct application_row *r, raft_id member);
 
 /* Builds the sorted rows and the summary line of s->application. s->members must be filled

@@ -26,7 +26,7 @@ struct metric {
 #define MEMBERS(field, divisor) put_members, FIELD(report_member, field), divisor
 #define LOCKS(field) put_locks, FIELD(lock_facts, field), 1
 #define APPLICATIONS(field) put_applications, FIELD(application_row, field), 1
-#define COPIES(value, divisor) put_copies, value, 0, divisor
+#define INSTANCES(value, divisor) put_instances, value, 0, divisor
 #define JOBS(value, divisor) put_jobs, value, 0, divisor
 #define BY(function) function, 0, 0, 1
 
@@ -343,21 +343,21 @@ static void put_applications(struct buf *out, const struct metric *m, const stru
     }
 }
 
-enum copy_value { COPY_RUNS, COPY_FAILED };
+enum instance_value { INSTANCE_VALUE_RUNS, INSTANCE_VALUE_FAILED };
 
-static void put_copies(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_instances(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     APPLICATION_ROW_EACH (r, &v->status) {
         for (uint32_t i = 0; i < v->status.members.count && r->state; i++) {
             const struct report_member *member = &v->status.members.rows[i];
-            const struct application_copy copy = application_copy(&v->status, r, member->id);
+            const struct application_instance instance = application_instance_on(&v->status, r, member->id);
 
-            if (m->offset == COPY_RUNS ? copy.runs || copy.waits : copy.loss == LOSS_FAILED) {
+            if (m->offset == INSTANCE_VALUE_RUNS ? instance.runs || instance.waits : instance.loss == LOSS_FAILED) {
                 put_application_label(out, m, r);
                 buf_printf(out, "\",id=\"%" PRIu32 "\",member=\"", member->id);
                 put_label(out, (const uint8_t *)member->name, strlen(member->name));
                 buf_printf(out, "\"} %.15g\n",
-                           (m->offset == COPY_RUNS ? copy.runs : copy.loss_ms) / m->divisor);
+                           (m->offset == INSTANCE_VALUE_RUNS ? instance.runs : instance.loss_ms) / m->divisor);
             }
         }
     }
@@ -444,8 +444,8 @@ static const struct metric metrics[] = {
     {"raftd_application_down", GAUGE, "1 while any application has the problem application_down. Absent while that is not known.", NUMBER(status.application.is_down)},
     {"raftd_application_faulty", GAUGE, "1 while this application has the problem application_down (status: down in applications).", APPLICATIONS(is_down)},
     {"raftd_application_finishes", GAUGE, "How often a job without a name has finished on this leader.", APPLICATIONS(finishes)},
-    {"raftd_application_active", GAUGE, "1 for the member on which an application runs, and 0 for each one on which it waits.", COPIES(COPY_RUNS, 1)},
-    {"raftd_application_failure_age_seconds", GAUGE, "Time since an application has failed on a member; none when that is forgotten.", COPIES(COPY_FAILED, MS)},
+    {"raftd_application_active", GAUGE, "1 for the member on which an application runs, and 0 for each one on which it waits.", INSTANCES(INSTANCE_VALUE_RUNS, 1)},
+    {"raftd_application_failure_age_seconds", GAUGE, "Time since an application has failed on a member; none when that is forgotten.", INSTANCES(INSTANCE_VALUE_FAILED, MS)},
     {"raftd_drained", GAUGE, "1 from raftctl drain until raftctl undrain: this member takes no locks and runs no jobs.", NUMBER(status.drained)},
     {"raftd_maintenance_seconds", GAUGE, "For how long a member of the cluster has had the permit of raftctl maintain. 0 if none has it.", SECONDS(status.maintenance.age_ms, MS)},
     {"raftd_maintenance_info", GAUGE, "Id and name of that member, as labels; always 1.", BY(put_maintained)},

@@ -31,7 +31,7 @@ static const struct {
     [OBSTACLE_APPLICATION]  = {"application",  {WAIT,    WARN,   WARN,   WARN},   NONE},
     [OBSTACLE_UNNAMED]      = {"unnamed",      {WARN,    WARN,   WARN,   WARN},   NONE},
     [OBSTACLE_UNPRIVILEGED]    = {"no_rights",    {WARN,    WARN,   WARN,   WARN},   NONE},
-    [OBSTACLE_LAST_COPY]    = {"last_copy",    {WARN,    WARN,   WARN,   WARN},   NONE},
+    [OBSTACLE_LAST_INSTANCE]    = {"last_copy",    {WARN,    WARN,   WARN,   WARN},   NONE},
     [OBSTACLE_TURN]         = {"turn",         {WAIT,    NONE,   NONE,   NONE},   NONE},
     [OBSTACLE_JOB]          = {"job",          {WAIT,    WAIT,   WAIT,   NONE},   WAIT},
     [OBSTACLE_UNPROVEN]     = {"unproven",     {WAIT,    NONE,   NONE,   NONE},   NONE},

@@ -20,7 +20,7 @@ static struct application_view *set(uint32_t at, const char *hosts)
 
     *a = (struct application_view){.name = {.label = {(char)('a' + at)}, .is_given = !hosts[3]}};
     for (uint32_t i = 0; i < 3; i++) {
-        a->copies |= (uint32_t)(hosts[i] != '-') << i;
+        a->instances |= (uint32_t)(hosts[i] != '-') << i;
         a->failed |= (uint32_t)(hosts[i] == 'f' || hosts[i] == 'F') << i;
         a->failed_ms[i] = hosts[i] == 'f' ? 60000 : 0;
     }
@@ -80,8 +80,8 @@ static enum obstacle obstacle_with_verdicts(void)
     for (uint32_t row = 1; row < cluster.count; row++) {
         cluster.members[row].lacked = NULL;
         APPLICATION_VIEW_EACH (a, &facts.applications) {
-            if (!cluster.members[row].lacked && a->copies & 1 &&
-                !((a->copies & ~a->failed) >> row & 1)) {
+            if (!cluster.members[row].lacked && a->instances & 1 &&
+                !((a->instances & ~a->failed) >> row & 1)) {
                 cluster.members[row].lacked = a->name.label;
             }
         }
@@ -94,7 +94,7 @@ static void stop_services_accepts_a_missing_standby_but_not_a_failed_one(void **
     (void)state;
     begin(1, "c--", "ccc");
     facts.stops_services = true;
-    assert_int_equal(obstacle_with_verdicts(), OBSTACLE_LAST_COPY);
+    assert_int_equal(obstacle_with_verdicts(), OBSTACLE_LAST_INSTANCE);
     JUDGED(1, PROVING);
     lead(2);
     JUDGED(30, LASTS);
@@ -136,7 +136,7 @@ static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
         enum obstacle obstacle;
     } cases[] = {{"ccc", "c-c", OBSTACLE_NONE},         {"ccc", "c--", OBSTACLE_APPLICATION},
                  {"cc-", "c-c", OBSTACLE_APPLICATION},  {"ccc", "c--?", OBSTACLE_UNNAMED},
-                 {"c--", "c--?", OBSTACLE_APPLICATION}, {"ccc", "F--", OBSTACLE_LAST_COPY},
+                 {"c--", "c--?", OBSTACLE_APPLICATION}, {"ccc", "F--", OBSTACLE_LAST_INSTANCE},
                  {"cfc", "---", OBSTACLE_NONE},         {"cff?", "---", OBSTACLE_FAILED},
                  {"cFf", "---", OBSTACLE_FAILED},       {"cFF", "---", OBSTACLE_BROKEN},
                  {"cfc", "ccf", OBSTACLE_FAILED},       {"fff", "---", OBSTACLE_NONE}};
@@ -148,7 +148,7 @@ static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
         lead(2);
         assert_int_equal(obstacle_with_verdicts(),
                          cases[i].second[0] != '-' && strncmp(cases[i].second + 1, "--", 2) == 0
-                             ? OBSTACLE_LAST_COPY
+                             ? OBSTACLE_LAST_INSTANCE
                              : OBSTACLE_NONE);
     }
     begin(1, "ccc", "---");
