@@ -26,7 +26,7 @@ static const char *const revision_choices[] = {"short", NULL};
 #define DAY_MS CTL_TIMEOUT_MAX_MS
 
 /* Replaces any error message that would repeat an invitation, which is a secret. */
-#define NO_LINE_HERE                                                                               \
+#define INVITATION_REFUSAL                                                                               \
     "an invitation is a secret, and other users can see a command line. Run raftctl join "         \
     "without it, and paste it there, or use a pipe"
 
@@ -680,7 +680,7 @@ static void unexpected_argument(struct parser *p, const char *word)
     const bool is_watch = strcmp(inv->command->name, "watch") == 0;
 
     if (strcmp(inv->command->name, "join") == 0) {
-        MISTAKE(p, NO_LINE_HERE);
+        MISTAKE(p, INVITATION_REFUSAL);
     } else if (inv->args_count && strcmp(inv->command->name, "transfer") != 0) {
         MISTAKE(p, "unexpected argument '%s' (quote a value that has spaces)", word);
     } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
@@ -774,7 +774,7 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
     }
     check_complete(&p);
     if (e->code && strstr(e->message, TYPED_INVITATION)) {
-        (void)ctl_fail(e, -RD_EUSAGE, NO_LINE_HERE);
+        (void)ctl_fail(e, -RD_EUSAGE, INVITATION_REFUSAL);
     }
     if (e->code && out->command) {
         e->status = out->command->usage_status;

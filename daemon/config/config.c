@@ -127,7 +127,7 @@ static void dump_values(const struct option *o, const struct config *c, FILE *ou
 {
     struct buf value = BUF_INIT;
     struct buf typed = BUF_INIT;
-    uint32_t lines = option_lines(o, c);
+    uint32_t lines = option_value_count(o, c);
 
     if (lines == 0) {
         (void)fprintf(out, "%s =\n", o->key);

@@ -86,11 +86,11 @@ static bool is_within(const struct option *o, const struct config *a, const stru
     struct buf wanted = BUF_INIT, text = BUF_INIT;
     bool is_found = true;
 
-    for (uint32_t i = 0; is_found && i < option_lines(o, a); i++) {
+    for (uint32_t i = 0; is_found && i < option_value_count(o, a); i++) {
         wanted.size = 0;
         option_print(o, a, i, &wanted);
         is_found = false;
-        for (uint32_t k = 0; !is_found && k < option_lines(o, b); k++) {
+        for (uint32_t k = 0; !is_found && k < option_value_count(o, b); k++) {
             text.size = 0;
             option_print(o, b, k, &text);
             is_found = strcmp(buf_str(&wanted), buf_str(&text)) == 0;

@@ -401,10 +401,10 @@ void config_each_option(config_option_cb *cb, void *arg)
  * them. */
 static bool is_same(const struct option *o, const struct config *a, const struct config *b)
 {
-    uint32_t lines = option_lines(o, a);
+    uint32_t lines = option_value_count(o, a);
     struct buf text_a = BUF_INIT;
     struct buf text_b = BUF_INIT;
-    bool same = lines == option_lines(o, b);
+    bool same = lines == option_value_count(o, b);
 
     for (uint32_t i = 0; same && i < lines; i++) {
         text_a.size = 0;

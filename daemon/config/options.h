@@ -78,9 +78,9 @@ void option_suggest_among(const char *section, const char *const *names, const c
  * is unchanged. */
 int option_set(const struct option *o, const char *value, struct config *c, struct buf *why);
 
-/* option_lines() returns the number of an option's values (0 only for an empty repeatable option).
+/* option_value_count() returns the number of an option's values (0 only for an empty repeatable option).
  * option_print() appends the `nth` value in the form that option_set() reads. */
-uint32_t option_lines(const struct option *o, const struct config *c);
+uint32_t option_value_count(const struct option *o, const struct config *c);
 void option_print(const struct option *o, const struct config *c, uint32_t nth, struct buf *out);
 
 #endif

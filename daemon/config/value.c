@@ -474,7 +474,7 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
                : 0;
 }
 
-uint32_t option_lines(const struct option *o, const struct config *c)
+uint32_t option_value_count(const struct option *o, const struct config *c)
 {
     if (o->kind == OPTION_MEMBER) {
         return c->members_count;

@@ -261,7 +261,7 @@ static void look_at_host(struct site *site)
 
     f->is_late = s->now >= c->late_at;
     f->must_end = s->now >= c->signal_at;
-    f->is_in_lines = true;
+    f->is_in_queues = true;
     f->locks = s->now < c->moves_end ? MAINTENANCE_MOVING : MAINTENANCE_CLEAR;
     f->obstacles = 0;
     if (maintenance_needs_slow_checks(c->m, f)) {

@@ -193,7 +193,7 @@ static const struct act {
     [REMOVAL_MOVE] = {"moves the locks", survey},
     [REMOVAL_UNDRAIN] = {"undrains", list},
     [REMOVAL_ORDER] = {"asks the leader", order},
-    [REMOVAL_CLEAR_LINES] = {"clears the queues", list},
+    [REMOVAL_CLEAR_QUEUES] = {"clears the queues", list},
     [REMOVAL_REFUSE_NEWCOMER] = {"refuses the newcomer", refuse_newcomer},
     [REMOVAL_REFUSE_ABSENT] = {"refuses for a maintenance", NULL},
     [REMOVAL_REFUSE_STUCK] = {"refuses for a holder", NULL},

@@ -66,7 +66,7 @@ static const struct state_kv *last_alike(const struct lock_queue *queue, struct 
 struct blob *skip_differing(const struct call *call, struct cursor name)
 {
     const struct state *state = call_state(call);
-    struct lock_queue queue = {.holder = state_line(state, name.data, name.left).first};
+    struct lock_queue queue = {.holder = state_lock_queue(state, name.data, name.left).first};
     struct standby_facts facts = call_standby_facts(call);
     struct own_key key;
     struct state_txn txn;
@@ -125,7 +125,7 @@ static bool is_unavailable(const struct call *call, struct standby_facts *facts,
  * its TTL. */
 static struct blob *unavailable_txn(const struct call *call, struct cursor name)
 {
-    struct lock_queue queue = {.holder = state_line(call_state(call), name.data, name.left).first};
+    struct lock_queue queue = {.holder = state_lock_queue(call_state(call), name.data, name.left).first};
     struct standby_facts facts = call_standby_facts(call);
     struct state_txn txn;
 

@@ -82,7 +82,7 @@ static bool differs(const struct state *state, const struct state_kv *candidate)
         return false;
     }
     const struct note of_holder =
-        notes_find(state, name, state_line(state, name.data, name.left).first.lease);
+        notes_find(state, name, state_lock_queue(state, name.data, name.left).first.lease);
     return of_holder.flags && !notes_are_alike(&own, &of_holder);
 }
 
@@ -90,7 +90,7 @@ static bool differs(const struct state *state, const struct state_kv *candidate)
  * was waiting. */
 static bool finds_proof(const struct state *state, struct cursor name)
 {
-    struct state_kv at = state_line(state, name.data, name.left).first;
+    struct state_kv at = state_lock_queue(state, name.data, name.left).first;
     bool has_more = true;
 
     for (uint32_t i = 0; has_more && i <= LOCK_WAITING_MAX; i++) {

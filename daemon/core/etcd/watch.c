@@ -276,7 +276,7 @@ static bool waits_for_lock(const struct call *call, const Etcd__WatchCreateReque
     const uint8_t *slash =
         request->key.len && !request->range_end.len ? memrchr(key, '/', request->key.len) : NULL;
 
-    return slash && state_line(call_state(call), key, (size_t)(slash - key)).length > 0;
+    return slash && state_lock_queue(call_state(call), key, (size_t)(slash - key)).length > 0;
 }
 
 static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRequest *request,

@@ -196,7 +196,7 @@ static void revoke_now(struct call *call)
 
 /* Returns true, and sets the call's error, if the candidate with the request's fencing token is no
  * longer in the queue. The key of a later lease with the same id has a higher create revision. */
-static bool has_left_line(struct call *call)
+static bool has_left_queue(struct call *call)
 {
     const struct admin_request *r = native_request(call);
     struct lock_queue_entry queue;
@@ -221,7 +221,7 @@ void native_revoke(struct call *call)
     if (user_is_confined(call->user)) {
         call_read(call, revoke_now);
     } else if (native_request(call)->fence_set) {
-        native_write_unless(call, has_left_line, revoke_now);
+        native_write_unless(call, has_left_queue, revoke_now);
     } else if (native_request(call)->unless_held) {
         call_read(call, revoke_if_leases_exist);
     } else {

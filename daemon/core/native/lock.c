@@ -91,7 +91,7 @@ void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
     const struct pause pause = pauses_find(state, name);
 
     if (pause.revision) {
-        const uint64_t holder = state_line(state, name.data, name.left).first.lease;
+        const uint64_t holder = state_lock_queue(state, name.data, name.left).first.lease;
 
         jw_flag(j, "down", lock_marks_of(state, name, holder).is_down);
         jw_object(j, "paused");
@@ -243,15 +243,15 @@ static char other_form(char c)
 }
 
 static bool begins_a_name(const struct state *state, const char *name, size_t size,
-                          struct state_line *line)
+                          struct state_lock_queue *line)
 {
-    return state_line_from(state, name, size, line) && line->name_size >= size &&
+    return state_lock_queue_from(state, name, size, line) && line->name_size >= size &&
            memcmp(line->first.key, name, size) == 0;
 }
 
 /* Finds the lock that matches a host name, by a depth-first search that follows only the prefixes
  * of existing names. */
-int lock_name_find(const struct state *state, const char *folded, struct state_line *out)
+int lock_name_find(const struct state *state, const char *folded, struct state_lock_queue *out)
 {
     char name[STATE_NAME_MAX];
     size_t size = strlen(folded), at = 0;
@@ -297,12 +297,12 @@ static bool ends_with(const char *name, size_t size, const char *folded)
 bool lock_name_may_end_with(const struct state *state, const char *folded)
 {
     char name[STATE_SHORT_KEY_MAX] = "";
-    struct state_line line;
+    struct state_lock_queue line;
 
-    if (state_lines(state) > LOCK_NAME_SCAN_MAX) {
+    if (state_lock_queue_count(state) > LOCK_NAME_SCAN_MAX) {
         return true;
     }
-    for (size_t size = 0; state_line_from(state, name, size, &line); size = line.name_size + 1U) {
+    for (size_t size = 0; state_lock_queue_from(state, name, size, &line); size = line.name_size + 1U) {
         memcpy(name, line.first.key, line.name_size);
         name[line.name_size] = 0; /* the lowest name after this one */
         if (ends_with(name, line.name_size, folded)) {

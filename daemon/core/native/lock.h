@@ -70,7 +70,7 @@ enum { LOCK_NAME_SCAN_MAX = 1000 };  /* locks */
  * bytes. In the lock's name, each letter may be a capital, and each dot a slash. Of several such
  * locks, the one with the longest exact prefix wins. Returns 0, -RD_ENOT_FOUND, or -RD_ETOO_LARGE
  * if the search needs too many steps. */
-int lock_name_find(const struct state *state, const char *folded, struct state_line *out);
+int lock_name_find(const struct state *state, const char *folded, struct state_lock_queue *out);
 /* Returns true if the name of some lock ends with a dot and `folded`, in any form that
  * lock_name_find() accepts. No index has the ends of names, so with more than LOCK_NAME_SCAN_MAX
  * locks it returns true without searching. */

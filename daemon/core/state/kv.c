@@ -170,7 +170,7 @@ void kv_map_init(struct kv_map *m)
 
 void kv_map_done(struct kv_map *m)
 {
-    line_set_done(&m->lines);
+    queue_index_done(&m->lock_queues);
     kv_tree_clear(&m->tree);
     kv_map_init(m);
 }
@@ -427,8 +427,8 @@ void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item)
     if (item && item->lease) {
         RB_INSERT(kv_leased, &m->leased, item);
     }
-    line_remove(&m->lines, old);
-    line_add(&m->lines, item);
+    queue_index_remove(&m->lock_queues, old);
+    queue_index_add(&m->lock_queues, item);
     m->digest += (item ? item->hash : 0) - (old ? old->hash : 0);
     m->bytes += kv_cost(item) - kv_cost(old);
 }

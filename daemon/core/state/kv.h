@@ -43,7 +43,7 @@ RB_HEAD(kv_leased, kv_item);
 struct kv_map {
     struct kv_tree tree;
     struct kv_leased leased; /* keys that have a lease: by lease, then by key */
-    struct line_set lines;
+    struct queue_index lock_queues;
     uint64_t count;
     uint64_t bytes;  /* keys and values, and STATE_KEY_COST for each key */
     uint64_t digest; /* sum of the items' hashes, so their order does not matter */

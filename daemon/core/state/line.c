@@ -11,8 +11,8 @@ struct place {
 
 RB_HEAD(place_tree, place);
 
-struct line {
-    RB_ENTRY(line) link;
+struct indexed_queue {
+    RB_ENTRY(indexed_queue) link;
     struct place_tree places; /* never empty */
     uint64_t length;
     const uint8_t *name; /* points into the key of one of its candidates */
@@ -28,25 +28,25 @@ static int by_creation(const struct place *left, const struct place *right)
                : TREE_ORDER(a->create_revision, b->create_revision);
 }
 
-static int by_name(const struct line *a, const struct line *b)
+static int by_name(const struct indexed_queue *a, const struct indexed_queue *b)
 {
     return span_order(a->name, a->name_size, b->name, b->name_size);
 }
 
 /* cppcheck-suppress unknownMacro */
 TREE_FUNCTIONS(place_tree, place, link, by_creation)
-TREE_FUNCTIONS(line_tree, line, link, by_name)
+TREE_FUNCTIONS(line_tree, indexed_queue, link, by_name)
 TREE_CLEAR(place_tree, place, link, mem_free)
 
-static void line_free(struct line *line)
+static void queue_free(struct indexed_queue *queue)
 {
-    place_tree_clear(&line->places);
-    mem_free(line);
+    place_tree_clear(&queue->places);
+    mem_free(queue);
 }
 
-TREE_CLEAR(line_tree, line, link, line_free)
+TREE_CLEAR(line_tree, indexed_queue, link, queue_free)
 
-void line_set_done(struct line_set *set)
+void queue_index_done(struct queue_index *set)
 {
     line_tree_clear(&set->tree);
     set->count = 0;
@@ -63,7 +63,7 @@ uint16_t state_candidate_prefix(const struct state_kv *kv)
     return kv->lease && rest == 0 && size && kv->key[size - 1] == '/' ? size : 0;
 }
 
-uint16_t line_prefix_size(const struct kv_item *item)
+uint16_t candidate_prefix_size(const struct kv_item *item)
 {
     if (!item || !item->lease) {
         return 0;
@@ -72,84 +72,84 @@ uint16_t line_prefix_size(const struct kv_item *item)
     return state_candidate_prefix(&kv);
 }
 
-static struct line line_named_by(const struct kv_item *candidate)
+static struct indexed_queue queue_named_by(const struct kv_item *candidate)
 {
-    return (struct line){.name = candidate->key, .name_size = line_prefix_size(candidate) - 1U};
+    return (struct indexed_queue){.name = candidate->key, .name_size = candidate_prefix_size(candidate) - 1U};
 }
 
-static struct line *line_of(const struct line_set *set, const struct kv_item *candidate)
+static struct indexed_queue *queue_of(const struct queue_index *set, const struct kv_item *candidate)
 {
     struct line_tree tree = set->tree; /* the search changes nothing, but takes no const */
-    struct line wanted = line_named_by(candidate);
+    struct indexed_queue wanted = queue_named_by(candidate);
 
     return RB_FIND(line_tree, &tree, &wanted);
 }
 
 /* Returns the queue's entry for a candidate, which has to be in that queue. */
-static struct place *place_of(struct line *line, const struct kv_item *candidate)
+static struct place *place_of(struct indexed_queue *queue, const struct kv_item *candidate)
 {
-    rd_assert(line != NULL);
+    rd_assert(queue != NULL);
     struct place wanted = {.item = candidate};
-    struct place *place = RB_FIND(place_tree, &line->places, &wanted);
+    struct place *place = RB_FIND(place_tree, &queue->places, &wanted);
 
     rd_assert(place != NULL);
     return place;
 }
 
-void line_add(struct line_set *set, const struct kv_item *item)
+void queue_index_add(struct queue_index *set, const struct kv_item *item)
 {
-    if (!line_prefix_size(item)) {
+    if (!candidate_prefix_size(item)) {
         return;
     }
     const struct place place = {.item = item};
-    struct line *line = line_of(set, item);
+    struct indexed_queue *queue = queue_of(set, item);
 
-    if (!line) {
-        line = mem_alloc(sizeof *line);
-        *line = line_named_by(item);
-        RB_INSERT(line_tree, &set->tree, line);
+    if (!queue) {
+        queue = mem_alloc(sizeof *queue);
+        *queue = queue_named_by(item);
+        RB_INSERT(line_tree, &set->tree, queue);
         set->count++;
     }
-    RB_INSERT(place_tree, &line->places, mem_dup(&place, sizeof place));
-    line->length++;
+    RB_INSERT(place_tree, &queue->places, mem_dup(&place, sizeof place));
+    queue->length++;
 }
 
-void line_remove(struct line_set *set, const struct kv_item *item)
+void queue_index_remove(struct queue_index *set, const struct kv_item *item)
 {
-    if (!line_prefix_size(item)) {
+    if (!candidate_prefix_size(item)) {
         return;
     }
-    struct line *line = line_of(set, item);
+    struct indexed_queue *queue = queue_of(set, item);
 
-    mem_free(RB_REMOVE(place_tree, &line->places, place_of(line, item)));
-    if (--line->length > 0) {
-        line->name = RB_ROOT(&line->places)->item->key;
+    mem_free(RB_REMOVE(place_tree, &queue->places, place_of(queue, item)));
+    if (--queue->length > 0) {
+        queue->name = RB_ROOT(&queue->places)->item->key;
     } else {
-        mem_free(RB_REMOVE(line_tree, &set->tree, line));
+        mem_free(RB_REMOVE(line_tree, &set->tree, queue));
         set->count--;
     }
 }
 
-struct line_head line_from(const struct line_set *set, const void *name, size_t name_size)
+struct queue_index_head queue_index_from(const struct queue_index *set, const void *name, size_t name_size)
 {
     struct line_tree tree = set->tree;
-    struct line wanted = {.name = name, .name_size = name_size};
-    struct line *line = RB_NFIND(line_tree, &tree, &wanted);
-    const struct place *first = line ? RB_MIN(place_tree, &line->places) : NULL;
-    struct line_head head = {0};
+    struct indexed_queue wanted = {.name = name, .name_size = name_size};
+    struct indexed_queue *queue = RB_NFIND(line_tree, &tree, &wanted);
+    const struct place *first = queue ? RB_MIN(place_tree, &queue->places) : NULL;
+    struct queue_index_head head = {0};
 
     if (first) {
         head.first = first->item;
-        head.length = line->length;
+        head.length = queue->length;
     }
     return head;
 }
 
-const struct kv_item *line_neighbour(const struct line_set *set, const struct kv_item *item,
+const struct kv_item *queue_index_neighbour(const struct queue_index *set, const struct kv_item *item,
                                      bool is_ahead)
 {
     rd_assert(item != NULL);
-    struct place *own = place_of(line_of(set, item), item);
+    struct place *own = place_of(queue_of(set, item), item);
     const struct place *next = is_ahead ? RB_PREV(place_tree, , own) : RB_NEXT(place_tree, , own);
 
     return next ? next->item : NULL;

@@ -11,33 +11,33 @@
 
 struct kv_item;
 
-RB_HEAD(line_tree, line);
+RB_HEAD(line_tree, indexed_queue);
 
-struct line_set { /* all zeros: empty */
+struct queue_index { /* all zeros: empty */
     struct line_tree tree;
     uint64_t count;
 };
 
-struct line_head { /* all zeros if there is no such queue */
+struct queue_index_head { /* all zeros if there is no such queue */
     const struct kv_item *first;
     uint64_t length;
 };
 
 /* state_candidate_prefix() of the item; 0 for NULL */
-uint16_t line_prefix_size(const struct kv_item *item);
+uint16_t candidate_prefix_size(const struct kv_item *item);
 
-void line_set_done(struct line_set *set);
+void queue_index_done(struct queue_index *set);
 /* These two functions add a key to its lock's queue, or remove it. They ignore NULL, and a key that
  * is not a lock candidate's. */
-void line_add(struct line_set *set, const struct kv_item *item);
-void line_remove(struct line_set *set, const struct kv_item *item);
+void queue_index_add(struct queue_index *set, const struct kv_item *item);
+void queue_index_remove(struct queue_index *set, const struct kv_item *item);
 
 /* Returns the first candidate and the length of the queue with this name or, if there is none, with
  * the next higher name. */
-struct line_head line_from(const struct line_set *set, const void *name, size_t name_size);
+struct queue_index_head queue_index_from(const struct queue_index *set, const void *name, size_t name_size);
 /* Returns the candidate directly before (`is_ahead`) or after `item` in its queue, or NULL if there
  * is none. `item` has to be in the set. */
-const struct kv_item *line_neighbour(const struct line_set *set, const struct kv_item *item,
+const struct kv_item *queue_index_neighbour(const struct queue_index *set, const struct kv_item *item,
                                      bool is_ahead);
 
 #endif

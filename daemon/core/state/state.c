@@ -78,7 +78,7 @@ void state_succeed(struct state *s, struct state *old)
 
 static bool is_needed_by_locks(const struct kv_item *item)
 {
-    return kv_is_own(item) || line_prefix_size(item) > 0 ||
+    return kv_is_own(item) || candidate_prefix_size(item) > 0 ||
            span_order(item->key, item->key_size, PERMIT_KEY, sizeof PERMIT_KEY - 1) == 0;
 }
 
@@ -254,13 +254,13 @@ uint64_t state_changed_lease(const struct state *s, uint32_t number)
 }
 
 /* At level 1 the changes are already freed, and there are no lock candidates. */
-bool state_changed_line(const struct state *s, uint32_t *at, struct cursor *name)
+bool state_changed_lock_queue(const struct state *s, uint32_t *at, struct cursor *name)
 {
     while (s->level > 1 && *at < s->run->changes_count) {
         const struct change *change = &s->run->changes[(*at)++];
         const struct kv_item *item =
-            line_prefix_size(change->before) ? change->before : change->after;
-        uint16_t prefix_size = line_prefix_size(item);
+            candidate_prefix_size(change->before) ? change->before : change->after;
+        uint16_t prefix_size = candidate_prefix_size(item);
 
         if (prefix_size) {
             *name = cursor_over(item->key, prefix_size - 1U);
@@ -387,33 +387,33 @@ uint64_t state_leases(const struct state *s)
     return s->leases.count;
 }
 
-bool state_line_from(const struct state *s, const void *name, size_t name_size,
-                     struct state_line *out)
+bool state_lock_queue_from(const struct state *s, const void *name, size_t name_size,
+                     struct state_lock_queue *out)
 {
-    const struct line_head head = line_from(&s->map.lines, name, name_size);
+    const struct queue_index_head head = queue_index_from(&s->map.lock_queues, name, name_size);
 
     if (head.first) {
-        *out = (struct state_line){.first = kv_view(head.first),
-                                   .name_size = (uint16_t)(line_prefix_size(head.first) - 1),
+        *out = (struct state_lock_queue){.first = kv_view(head.first),
+                                   .name_size = (uint16_t)(candidate_prefix_size(head.first) - 1),
                                    .length = head.length};
     }
     return head.first != NULL;
 }
 
-struct state_line state_line(const struct state *s, const void *name, size_t name_size)
+struct state_lock_queue state_lock_queue(const struct state *s, const void *name, size_t name_size)
 {
-    struct state_line line;
-    bool is_found = state_line_from(s, name, name_size, &line) &&
-                    span_order(line.first.key, line.name_size, name, name_size) == 0;
+    struct state_lock_queue queue;
+    bool is_found = state_lock_queue_from(s, name, name_size, &queue) &&
+                    span_order(queue.first.key, queue.name_size, name, name_size) == 0;
 
-    return is_found ? line : (struct state_line){0};
+    return is_found ? queue : (struct state_lock_queue){0};
 }
 
 static bool neighbour(const struct state *s, const struct kv_item *item, bool is_ahead,
                       struct state_kv *out)
 {
     const struct kv_item *next =
-        line_prefix_size(item) ? line_neighbour(&s->map.lines, item, is_ahead) : NULL;
+        candidate_prefix_size(item) ? queue_index_neighbour(&s->map.lock_queues, item, is_ahead) : NULL;
 
     if (next) {
         *out = kv_view(next);
@@ -431,9 +431,9 @@ bool state_behind(const struct state *s, const void *key, size_t key_size, struc
     return neighbour(s, kv_find(&s->map, key, key_size), false, out);
 }
 
-uint64_t state_lines(const struct state *s)
+uint64_t state_lock_queue_count(const struct state *s)
 {
-    return s->map.lines.count;
+    return s->map.lock_queues.count;
 }
 
 struct state_history state_history(const struct state *s)

@@ -104,7 +104,7 @@ uint32_t state_examined(const struct state *s);
 /* Iterates over the locks whose candidates the last state_apply() has changed: each call stores one
  * name in `*name`. Start with `*at` = 0. A name may be repeated. Returns false after the last
  * one. */
-bool state_changed_line(const struct state *s, uint32_t *at, struct cursor *name);
+bool state_changed_lock_queue(const struct state *s, uint32_t *at, struct cursor *name);
 /* Returns true if the newest revision has deleted this key. Always false at level 1. */
 bool state_has_deleted(const struct state *s, const void *key, size_t key_size);
 
@@ -171,7 +171,7 @@ uint64_t state_leases(const struct state *s);
  * LEASE, written in hex, and at most STATE_SHORT_KEY_MAX bytes. They are queued in the order of
  * their creation, and within one revision in the order of their keys. Each of the following
  * functions takes O(log n). */
-struct state_line {
+struct state_lock_queue {
     struct state_kv first; /* the holder; its key begins with the lock's name */
     uint16_t name_size;
     uint64_t length;
@@ -181,9 +181,9 @@ struct state_line {
  * Only the key and the lease of `kv` are used. */
 uint16_t state_candidate_prefix(const struct state_kv *kv);
 /* Finds the first lock queue with this name or a higher one. Returns false if there is none. */
-bool state_line_from(const struct state *s, const void *name, size_t name_size,
-                     struct state_line *out);
-struct state_line state_line(const struct state *s, const void *name,
+bool state_lock_queue_from(const struct state *s, const void *name, size_t name_size,
+                     struct state_lock_queue *out);
+struct state_lock_queue state_lock_queue(const struct state *s, const void *name,
                              size_t name_size); /* all zeros if the lock has no queue */
 /* Finds the candidate directly before `key` in its lock's queue. Returns false if there is none, or
  * if the key is not a candidate's. */
@@ -191,7 +191,7 @@ bool state_ahead(const struct state *s, const void *key, size_t key_size, struct
 /* Finds the candidate directly after `key` in its lock's queue. Returns false if there is none, or
  * if the key is not a candidate's. */
 bool state_behind(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
-uint64_t state_lines(const struct state *s);
+uint64_t state_lock_queue_count(const struct state *s);
 
 struct state_history {
     uint64_t oldest; /* the first revision that can be watched or read; 0 at level 1 */

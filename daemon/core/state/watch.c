@@ -16,7 +16,7 @@ struct group {                      /* the watches with equal spans */
     uint64_t last_put, last_delete; /* revisions */
     struct watch_queue idle;
     uint32_t count;
-    bool is_line;
+    bool is_lock_queue;
     uint8_t bytes[]; /* key and end */
 };
 
@@ -37,7 +37,7 @@ struct watch {
 struct watch_set {
     const struct state *state;
     const struct history *history;
-    struct span_index groups[2]; /* by is_line */
+    struct span_index groups[2]; /* by is_lock_queue */
     struct watch_queue ready, all;
     uint32_t count;
 };
@@ -60,16 +60,16 @@ static bool is_idle(const struct watch *w)
 
 static bool is_put(const struct group *g, const struct change *change)
 {
-    return g->is_line ? line_prefix_size(change->after) > 0 : change->after != NULL;
+    return g->is_lock_queue ? candidate_prefix_size(change->after) > 0 : change->after != NULL;
 }
 
 /* Returns the length of the prefix NAME/ if the key is a lock candidate's before or after the
  * change, and otherwise 0. */
-static uint16_t line_of(const struct change *change)
+static uint16_t queue_prefix_size(const struct change *change)
 {
-    uint16_t size = line_prefix_size(change->before);
+    uint16_t size = candidate_prefix_size(change->before);
 
-    return size ? size : line_prefix_size(change->after);
+    return size ? size : candidate_prefix_size(change->after);
 }
 
 static bool passes_filters(const struct watch *w, const struct change *change)
@@ -79,7 +79,7 @@ static bool passes_filters(const struct watch *w, const struct change *change)
 
 /* ---- Opening and closing ---- */
 
-static struct group *group_new(struct watch_set *set, const struct span *span, bool is_line)
+static struct group *group_new(struct watch_set *set, const struct span *span, bool is_lock_queue)
 {
     struct group *g = mem_zalloc(sizeof *g + span->key_size + span->end_size);
 
@@ -90,8 +90,8 @@ static struct group *group_new(struct watch_set *set, const struct span *span, b
     g->span = (struct span){g->bytes, g->bytes + span->key_size, span->key_size, span->end_size};
     g->quiet = set->history->end;
     TAILQ_INIT(&g->idle);
-    g->is_line = is_line;
-    span_index_add(&set->groups[is_line], &g->span);
+    g->is_lock_queue = is_lock_queue;
+    span_index_add(&set->groups[is_lock_queue], &g->span);
     return g;
 }
 
@@ -113,11 +113,11 @@ static bool is_counted(const struct span *span)
 struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
 {
     rd_assert(set->history->newest > 0);
-    struct group *g = (void *)span_index_find(&set->groups[wish->is_line], wish->span);
+    struct group *g = (void *)span_index_find(&set->groups[wish->is_lock_queue], wish->span);
     struct watch *w = mem_alloc(sizeof *w);
 
     *w = (struct watch){.set = set,
-                        .group = g ? g : group_new(set, &wish->span, wish->is_line),
+                        .group = g ? g : group_new(set, &wish->span, wish->is_lock_queue),
                         .token = wish->token,
                         .no_puts = wish->no_puts,
                         .no_deletes = wish->no_deletes,
@@ -138,7 +138,7 @@ void watch_close(struct watch *w)
     TAILQ_REMOVE(&w->set->all, w, all_link);
     w->set->count -= is_counted(&w->group->span);
     if (--w->group->count == 0) {
-        span_index_remove(&w->set->groups[w->group->is_line], &w->group->span);
+        span_index_remove(&w->set->groups[w->group->is_lock_queue], &w->group->span);
         mem_free(w->group);
     }
     mem_free(w);
@@ -191,7 +191,7 @@ static void advance(struct watch *w)
 static bool is_wanted(const struct watch *w, const struct change *change)
 {
     const struct kv_item *item = change_key(change);
-    uint16_t size = w->group->is_line ? line_of(change) : item->key_size;
+    uint16_t size = w->group->is_lock_queue ? queue_prefix_size(change) : item->key_size;
 
     return passes_filters(w, change) && !kv_is_own(item) &&
            span_has(&w->group->span, item->key, size);
@@ -259,7 +259,7 @@ static bool is_before_loss(const struct state *s, uint64_t revision)
 
 static bool may_pass_gap(const struct watch *w)
 {
-    return !w->group->is_line && w->next >= w->set->history->compacted &&
+    return !w->group->is_lock_queue && w->next >= w->set->history->compacted &&
            !is_before_loss(w->set->state, w->next);
 }
 
@@ -502,11 +502,11 @@ void watch_set_notify(struct watch_set *set)
 {
     const struct change *change = history_at(set->history, set->history->end - 1);
     const struct kv_item *item = change_key(change);
-    uint16_t line = line_of(change);
+    uint16_t prefix_size = queue_prefix_size(change);
 
     span_index_each(&set->groups[false], item->key, item->key_size, wake, set);
-    if (line) {
-        span_index_each(&set->groups[true], item->key, line, wake, set);
+    if (prefix_size) {
+        span_index_each(&set->groups[true], item->key, prefix_size, wake, set);
     }
 }
 

@@ -26,10 +26,10 @@ struct watch_wish {
     bool no_puts, no_deletes;
     bool needs_deleted; /* it is cancelled at a delete whose previous version is not known */
     /* The span is the single key NAME/, and stands for the candidates of the lock NAME
-     * (state_line). For the filters, a put that takes a key out of the queue is a delete. Such a
+     * (state_lock_queue). For the filters, a put that takes a key out of the queue is a delete. Such a
      * watch is only for waking up: after a snapshot it is ready, but its events may lack a key that
      * has left the queue. */
-    bool is_line;
+    bool is_lock_queue;
     uint64_t token; /* chosen by the owner, and returned by watch_take_ready() */
 };
 

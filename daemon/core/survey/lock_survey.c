@@ -75,7 +75,7 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
     struct standby_facts facts = standby_facts_of(node, now);
     const uint32_t counted =
         facts.is_in_touch ? STANDBY_KNOWN : STANDBY_KNOWN & ~STANDBY_MEMBER_FAULTS;
-    struct state_kv at = r->hosts->line.first;
+    struct state_kv at = r->hosts->queue.first;
     const struct note of_holder = notes_find(state, name, at.lease);
     const bool is_paused = pauses_find(state, name).revision != 0;
 
@@ -126,7 +126,7 @@ static bool read_note(void *reading, const struct note *n)
     const bool is_only_paused = (n->flags & (NOTE_PAUSED | NOTE_DRAINED)) == NOTE_PAUSED;
 
     r->hosts->is_service |= (n->flags & NOTE_SERVICE) != 0;
-    if (!r->hosts->line.length && !r->hosts->units.left) {
+    if (!r->hosts->queue.length && !r->hosts->units.left) {
         r->hosts->units = n->units;
     }
     if (n->flags & NOTE_OUTSIDE && n->flags & NOTE_STUCK) {
@@ -150,13 +150,13 @@ void lock_hosts_read(const struct node *node, mono_ms now, struct cursor name,
     const struct state *state = node_state(node);
     struct reading r = {.hosts = out};
 
-    *out = (struct lock_hosts){.line = state_line(state, name.data, name.left)};
-    if (out->line.length) {
+    *out = (struct lock_hosts){.queue = state_lock_queue(state, name.data, name.left)};
+    if (out->queue.length) {
         read_queue(node, now, name, &r);
     }
     notes_each(state, name, read_note, &r);
     out->lacks_standby =
-        out->is_service && out->line.length && !out->standbys && !pauses_find(state, name).revision;
+        out->is_service && out->queue.length && !out->standbys && !pauses_find(state, name).revision;
     out->steps += r.notes;
 }
 
@@ -183,17 +183,17 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
                                   const struct lock_record *r, uint32_t *steps)
 {
     const struct state *state = node_state(s->node);
-    struct lock_hosts h = {.line = state_line(state, name.data, name.left)};
+    struct lock_hosts h = {.queue = state_lock_queue(state, name.data, name.left)};
     bool has_note = false;
 
     notes_each(state, name, find_note, &has_note);
     if (has_note) {
         lock_hosts_read(s->node, s->now, name, &h);
     }
-    const bool is_held = h.line.length > 0, is_paused = pauses_find(state, name).revision != 0;
+    const bool is_held = h.queue.length > 0, is_paused = pauses_find(state, name).revision != 0;
     const bool is_blocked = !is_held && !is_paused && h.has_outsider;
     const bool was_left = !is_held && !is_paused && r && lock_verdict_is_abandoned(r, s->now_ms);
-    const struct lock_marks m = lock_marks_of(state, name, h.line.first.lease);
+    const struct lock_marks m = lock_marks_of(state, name, h.queue.first.lease);
     const struct service_record *service =
         services_find(node_services(s->node), SERVICE_LOCK, name);
     const bool is_critical = service && service_is_down(&service->status, (service_time)s->now);
@@ -201,7 +201,7 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
     *steps += 1 + h.steps;
     return (struct lock_facts){.name = name,
                                .record = r,
-                               .waiting = h.line.length - is_held,
+                               .waiting = h.queue.length - is_held,
                                .holders = r ? r->log->holders : 0,
                                .failures = r ? r->log->failures : 0,
                                .is_held = is_held,

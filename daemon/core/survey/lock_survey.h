@@ -29,7 +29,7 @@ struct lock_differing { /* a candidate with other addresses or units than the ho
 };
 
 struct lock_hosts {
-    struct state_line line;
+    struct state_lock_queue queue;
     bool is_service, has_outsider;
     bool has_leftover;   /* a host outside the queue cannot stop its work */
     bool lacks_standby;  /* only set for a service that is held and not paused */

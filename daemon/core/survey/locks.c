@@ -49,7 +49,7 @@ static const struct lock_change *end_before(const struct lock_log *log,
 static struct lock lock_of(const struct scan_context *l, const struct lock_facts *f)
 {
     const struct state *state = node_state(l->node);
-    const uint64_t lease = state_line(state, f->name.data, f->name.left).first.lease;
+    const uint64_t lease = state_lock_queue(state, f->name.data, f->name.left).first.lease;
     const struct note note = notes_find(state, f->name, lease);
     const struct lock_log *log = f->record ? f->record->log : nullptr;
     const struct lock_change *after = log ? log->changes + log->count : nullptr;

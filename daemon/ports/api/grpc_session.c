@@ -179,7 +179,7 @@ static void *h2_realloc(void *block, size_t size, void *heap)
 
 /* ---- Input and output ---- */
 
-static void enter_line(struct session *s, struct sessions *queue)
+static void enqueue_session(struct session *s, struct sessions *queue)
 {
     s->queue = queue;
     TAILQ_INSERT_TAIL(queue, s, ready);
@@ -188,18 +188,18 @@ static void enter_line(struct session *s, struct sessions *queue)
 /* Queues a session that has input for reading, unless too many of its frames are unsent. Little
  * input goes to the urgent lane, so that a quiet client's keepalive does not wait behind the floods
  * of others. */
-static void line_up(struct session *s)
+static void enqueue_for_reading(struct session *s)
 {
     bool is_ready =
         s->in.size > 0 && nghttp2_session_get_outbound_queue_size(s->h2) < QUEUED_FRAMES_MAX;
     enum lane lane = s->in.size <= URGENT_BYTES_MAX ? LANE_URGENT : LANE_NORMAL;
 
     if (is_ready && !s->queue) {
-        enter_line(s, &s->grpc->unread[lane]);
+        enqueue_session(s, &s->grpc->unread[lane]);
     }
 }
 
-static void leave_line(struct session *s)
+static void dequeue_session(struct session *s)
 {
     if (s->queue) {
         TAILQ_REMOVE(s->queue, s, ready);
@@ -212,17 +212,17 @@ static void on_read(void *session, const uint8_t *data, size_t size)
     struct session *s = session;
 
     fifo_put(&s->grpc->heap, &s->in, data, size);
-    line_up(s);
+    enqueue_for_reading(s);
 }
 
 void session_read(struct session *s)
 {
     size_t size = min_u64(s->in.size, SLICE);
 
-    leave_line(s);
+    dequeue_session(s);
     s->is_broken = s->is_broken || nghttp2_session_mem_recv(s->h2, s->in.data, size) < 0;
     fifo_drop(&s->grpc->heap, &s->in, size);
-    line_up(s);
+    enqueue_for_reading(s);
     session_wake(s);
 }
 
@@ -244,7 +244,7 @@ static bool on_write(void *session, struct buf *out, size_t room)
     while (size > 0 && out->size < room && (size = next_frame(s, &frame)) > 0) {
         buf_put(out, frame, (size_t)size);
     }
-    line_up(s);
+    enqueue_for_reading(s);
     http2_pause(s->conn, s->in.size > 0);
     return size > 0 ||
            (size == 0 && (nghttp2_session_want_read(s->h2) || nghttp2_session_want_write(s->h2)));
@@ -300,7 +300,7 @@ void session_close_next(struct session *s)
         rpc_closed(TAILQ_FIRST(&s->streams));
         return;
     }
-    leave_line(s);
+    dequeue_session(s);
     nghttp2_session_del(s->h2);
     s->h2 = NULL;
     session_release(s);
@@ -315,8 +315,8 @@ static void on_closed(void *session)
 
     s->conn = NULL;
     fifo_drop(&s->grpc->heap, &s->in, s->in.size);
-    leave_line(s);
-    enter_line(s, &s->grpc->closing);
+    dequeue_session(s);
+    enqueue_session(s, &s->grpc->closing);
     for (int i = 0; i < CLOSED_AT_ONCE && !TAILQ_EMPTY(&s->streams); i++) {
         rpc_closed(TAILQ_FIRST(&s->streams));
     }

@@ -41,7 +41,7 @@ struct http_conn {
     TAILQ_ENTRY(http_conn) ready; /* in http->ready, while is_ready */
     TAILQ_ENTRY(http_conn) timed; /* in http->timed, while is_timed */
     TAILQ_ENTRY(http_conn) placed;
-    struct http_line *place; /* its eviction queue; NULL if it cannot be evicted */
+    struct http_eviction_queue *place; /* its eviction queue; NULL if it cannot be evicted */
     struct http_server *http;
     int fd;
     struct event readable, writable;
@@ -70,7 +70,7 @@ struct http_conn {
 };
 TAILQ_HEAD(http_conns, http_conn);
 
-struct http_line { /* connections that may be evicted, by the start of their phase */
+struct http_eviction_queue { /* connections that may be evicted, by the start of their phase */
     struct http_conns conns;
     uint32_t count;
 };
@@ -98,7 +98,7 @@ struct http_server {
     struct http_conns conns; /* oldest first */
     struct http_conns ready; /* connections that the next flush handles */
     struct http_conns timed; /* connections that the next sweep checks */
-    struct http_line spare, overflow,
+    struct http_eviction_queue spare, overflow,
         overflow_sessions; /* the first two lists speak HTTP/1.1, or nothing yet */
     uint32_t conns_count, ready_count;
     uint32_t admitted; /* connections, without the overflow connections */

@@ -53,7 +53,7 @@
     ROW_WRITTEN_BY(put_claim_lease(j, &s->public, &s->leader), /* the rest of Claim */) \
     ROW_OBJECT("health", "The verdict of `raftctl health`.", \
         ROW_TEXT("health.status", health_status_name(s->health.verdict.status), "`healthy`, `fragile`, `degraded`, `no_leader`, `no_quorum` or `not_member`.") \
-        ROW_TEXT("health.summary", s->health.line, "The verdict as a line for people.") \
+        ROW_TEXT("health.summary", s->health.summary, "The verdict as a line for people.") \
         ROW_CUSTOM("health.headline", F_STRING, put_headline, &s->health, "That line without the sentences of the problems.") \
         ROW_U64("health.tolerates", s->health.verdict.tolerates, "How many more voters may fail, whichever they are.") \
         ROW_FLAG("health.unsettled", s->health.is_unsettled, "if a link between two followers has just gone down, so that `tolerates` may fall in a moment.") \
@@ -67,7 +67,7 @@
     ROW_U64("problems_left_out", s->problems.left_out, "The number of further problems.") \
     ROW_OBJECT("application", "The `raftctl exec` and the announced sidecars, which follow the leader.", \
         ROW_TEXT_OR_NULL("application.state", application_state_text(s->application.state), "`none`, `runs`, `finished` or `moving`, or the faults `failing` and `nowhere`. Here `runs` includes a copy that is starting. Null without a leader, or until the leader has reported.") \
-        ROW_TEXT_OR_NULL("application.summary", s->application.line, "Where it runs and waits, for people.")) \
+        ROW_TEXT_OR_NULL("application.summary", s->application.summary, "Where it runs and waits, for people.")) \
     ROW_WRITTEN_BY(application_list_put(j, s), FIELD_OF("applications", F_OBJECT | F_LIST, "Application", "Each of them, sorted by name.")) \
     ROW_U64("commit_index", s->commit, "The last entry that the node knows to be committed.") \
     ROW_U64("applied_index", s->applied, "The last entry that it has applied.") \

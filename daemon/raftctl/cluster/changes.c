@@ -121,7 +121,7 @@ int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_erro
         (void)ctl_fail(e, e->code, "cannot learn the id of the node at %s: %s%s", req->address,
                        e->message, advice_on(e));
         e->facts = facts;
-        return invite_line_advise(ctl, req, e);
+        return invite_advice_add(ctl, req, e);
     }
     req->member_id = (uint32_t)answer_number(answer, "id", 0);
     json_decref(answer);
@@ -136,7 +136,7 @@ int changes_add(struct ctl *ctl, const struct invocation *inv, struct buf *answe
 
     code = code ? code : changes_identify(ctl, &req, e);
     if (code == 0 && command_ask(ctl, inv->command, &req, answer, e)) {
-        return invite_line_advise(ctl, &req, e);
+        return invite_advice_add(ctl, &req, e);
     }
     return code;
 }

@@ -32,7 +32,7 @@ static void find_name(const struct host_port *a, char name[UNITS_HOST_SIZE])
     }
 }
 
-static void put_line(const struct admin_request *req, const struct host_port *a, struct buf *out)
+static void put_invite_command(const struct admin_request *req, const struct host_port *a, struct buf *out)
 {
     char name[UNITS_HOST_SIZE];
 
@@ -57,7 +57,7 @@ static bool has_tls(struct ctl *ctl)
     return has;
 }
 
-int invite_line_advise(struct ctl *ctl, const struct admin_request *req, struct ctl_error *e)
+int invite_advice_add(struct ctl *ctl, const struct admin_request *req, struct ctl_error *e)
 {
     struct buf line = BUF_INIT;
     struct host_port a;
@@ -66,7 +66,7 @@ int invite_line_advise(struct ctl *ctl, const struct admin_request *req, struct 
         !(e->facts.lacks_tls || e->code == -RD_EUNREACHABLE)) {
         return e->code;
     }
-    put_line(req, &a, &line);
+    put_invite_command(req, &a, &line);
     if (e->facts.lacks_tls) {
         (void)ctl_fail(e, e->code,
                        "%s speaks no TLS, and this cluster needs it. Give that host a certificate, "

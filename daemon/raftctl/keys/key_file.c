@@ -24,7 +24,7 @@ enum {
     LINE_SIZE_MAX = JSON_TIMES * (STATE_KEY_MAX + STATE_VALUE_MAX),
 };
 
-struct lines {
+struct text_parser {
     struct ctl *ctl;
     const char *name; /* of the input */
     struct key_list *list;
@@ -51,7 +51,7 @@ int quota_ask(struct ctl *ctl, struct quota *out, struct ctl_error *e)
 }
 
 /* Fails if `size` exceeds `times` the quota, or `times` the size of the state if that is larger. */
-static int check_size(const struct lines *l, uint64_t size, uint64_t times, struct ctl_error *e)
+static int check_size(const struct text_parser *l, uint64_t size, uint64_t times, struct ctl_error *e)
 {
     struct quota quota;
 
@@ -72,7 +72,7 @@ static int check_size(const struct lines *l, uint64_t size, uint64_t times, stru
 
 /* Fails if the keys that have been read so far exceed the quota. A repeated key counts once. The
  * checks become rarer as the list grows, because each one sorts it. */
-static int check_list(struct lines *l, struct ctl_error *e)
+static int check_list(struct text_parser *l, struct ctl_error *e)
 {
     if (l->list->size <= max_u64(SMALL_SIZE, l->check_at)) {
         return 0;
@@ -84,7 +84,7 @@ static int check_list(struct lines *l, struct ctl_error *e)
 
 /* ---- The file ---- */
 
-static int refuse_incomplete(const struct lines *l, struct ctl_error *e)
+static int refuse_incomplete(const struct text_parser *l, struct ctl_error *e)
 {
     (void)ctl_fail(e, -RD_EINVALID,
                    "line %" PRIu64 ": the export that begins here is incomplete, because it lacks "
@@ -95,7 +95,7 @@ static int refuse_incomplete(const struct lines *l, struct ctl_error *e)
     return e->code;
 }
 
-static int read_comment(struct lines *l, const char *text, size_t size, struct ctl_error *e)
+static int read_comment(struct text_parser *l, const char *text, size_t size, struct ctl_error *e)
 {
     const enum key_text_comment comment = key_text_read_comment(text, size, &l->lease);
 
@@ -113,7 +113,7 @@ static int read_comment(struct lines *l, const char *text, size_t size, struct c
 
 /* Fails on a spreadsheet's title row or third column, which would be stored as a key or as a part
  * of a value. */
-static int check_columns(struct lines *l, const char *text, size_t size, struct ctl_error *e)
+static int check_columns(struct text_parser *l, const char *text, size_t size, struct ctl_error *e)
 {
     if (!l->is_past_titles && key_text_is_title(&l->key, &l->value)) {
         (void)ctl_fail(e, -RD_EINVALID,
@@ -134,7 +134,7 @@ static int check_columns(struct lines *l, const char *text, size_t size, struct 
     return e->code;
 }
 
-static int refuse_long_line(struct lines *l, uint64_t number, struct ctl_error *e)
+static int refuse_long_line(struct text_parser *l, uint64_t number, struct ctl_error *e)
 {
     (void)ctl_fail(e, -RD_ETOO_LARGE,
                    "line %" PRIu64 ": it has more than %d bytes, which no key and value need",
@@ -154,7 +154,7 @@ static bool is_binary(const struct buf *in)
     return false;
 }
 
-static int refuse_encoding(const struct lines *l, uint64_t number, const char *error,
+static int refuse_encoding(const struct text_parser *l, uint64_t number, const char *error,
                            struct ctl_error *e)
 {
     (void)ctl_fail(e, -RD_EINVALID, "line %" PRIu64 ": %s. Nothing was imported%s", number, error,
@@ -166,7 +166,7 @@ static int refuse_encoding(const struct lines *l, uint64_t number, const char *e
     return e->code;
 }
 
-static int read_line(struct lines *l, const struct text_line *line, struct ctl_error *e)
+static int read_line(struct text_parser *l, const struct text_line *line, struct ctl_error *e)
 {
     const char *text = line->text, *why = NULL;
     const size_t size = line->size;
@@ -203,7 +203,7 @@ static int read_line(struct lines *l, const struct text_line *line, struct ctl_e
 
 /* Parses the lines in `in`, and removes them. An incomplete last line stays there if its rest may
  * still follow. */
-static int read_lines(struct lines *l, struct buf *in, struct ctl_error *e)
+static int read_lines(struct text_parser *l, struct buf *in, struct ctl_error *e)
 {
     struct text_line line;
     int code = 0;
@@ -217,7 +217,7 @@ static int read_lines(struct lines *l, struct buf *in, struct ctl_error *e)
 
 /* Fails if the JSON that has been read so far is binary or too large. One line of JSON can hold all
  * keys, but none of its strings may be longer than a line of the text format. */
-static int check_json(struct lines *l, struct buf *in, struct ctl_error *e)
+static int check_json(struct text_parser *l, struct buf *in, struct ctl_error *e)
 {
     const char *text = buf_str(in);
     uint64_t number = 1;
@@ -265,7 +265,7 @@ static int read_text(const char *name, uint64_t size, struct buf *in, struct ctl
 
 /* Reads the input in chunks, and parses the complete lines of a text after each chunk, so that only
  * the keys need memory. Input that may be JSON stays in `in`. */
-static int read_steps(struct lines *l, struct buf *in, struct ctl_error *e)
+static int read_steps(struct text_parser *l, struct buf *in, struct ctl_error *e)
 {
     int more;
 
@@ -283,7 +283,7 @@ static int read_steps(struct lines *l, struct buf *in, struct ctl_error *e)
 /* Parses the remaining lines at the end of a text. An unterminated last line is parsed after all
  * others, because if an export was cut there, the cut is the real cause of any error in that
  * line. */
-static int read_last_lines(struct lines *l, struct buf *in, struct ctl_error *e)
+static int read_last_lines(struct text_parser *l, struct buf *in, struct ctl_error *e)
 {
     if (read_lines(l, in, e)) {
         return e->code;
@@ -295,7 +295,7 @@ static int read_last_lines(struct lines *l, struct buf *in, struct ctl_error *e)
 
 /* Parses what is left in `in` at the end of the input: the last lines of a text, or the whole
  * JSON. */
-static int read_rest(struct lines *l, struct buf *in, struct ctl_error *e)
+static int read_rest(struct text_parser *l, struct buf *in, struct ctl_error *e)
 {
     const char *text = buf_str(in);
 
@@ -316,7 +316,7 @@ static int read_rest(struct lines *l, struct buf *in, struct ctl_error *e)
 int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struct ctl_error *e)
 {
     struct buf in = BUF_INIT;
-    struct lines l = {.ctl = ctl,
+    struct text_parser l = {.ctl = ctl,
                       .name = path ? path : "standard input",
                       .list = out,
                       .reader = {.in = &in, .line_max = LINE_SIZE_MAX}};

@@ -126,7 +126,7 @@ static bool take(struct run *r)
     uint64_t index = 0;
 
     if (!r->m.is_resumed && !r->has_stored) {
-        (void)json_object_clear(r->observed.lines);
+        (void)json_object_clear(r->observed.queues);
         (void)json_object_del(r->record, "clients");
     }
     observation_record_queues(&r->observed);
@@ -496,7 +496,7 @@ static const struct act {
     [MAINTENANCE_AWAIT_HOST] = {.reason = observation_put_check, .pause_ms = SLOW_MS},
     [MAINTENANCE_AWAIT_MOVES] = {.pause_ms = DRAIN_POLL_MS},
     [MAINTENANCE_AWAIT_EXEC] = {.reason = observation_put_exec, .pause_ms = DRAIN_POLL_MS},
-    [MAINTENANCE_AWAIT_LINES] = {.reason = observation_put_queues, .pause_ms = POLL_MS},
+    [MAINTENANCE_AWAIT_QUEUES] = {.reason = observation_put_queues, .pause_ms = POLL_MS},
     [MAINTENANCE_AWAIT_CLIENTS] = {.reason = observation_put_clients, .pause_ms = SLOW_MS},
     [MAINTENANCE_TAKE] = {.change = take},
     [MAINTENANCE_DRAIN] = {.change = drain},
@@ -699,7 +699,7 @@ static int begin(struct run *r)
     if (!json_is_object(json_object_get(r->record, "lines"))) {
         (void)json_object_set_new(r->record, "lines", json_object());
     }
-    r->observed.lines = json_object_get(r->record, "lines");
+    r->observed.queues = json_object_get(r->record, "lines");
     r->m.has_check = answer_text(r->record, "check") != NULL;
     observation_begin_waiting(&r->observed, record_has_rescue());
     return carry_out(r);

@@ -20,7 +20,7 @@ struct observation {
     bool has_rescued;       /* the last attempt on this host had to take a service back */
     uint32_t passed;        /* the obstacles that a warning has reported */
     uint32_t failed_leader; /* the last leader on which an exec has failed */
-    json_t *lines;          /* borrowed: maps each lock's name to the queue status to return to */
+    json_t *queues;          /* borrowed: maps each lock's name to the queue status to return to */
     uint32_t last_holder;   /* the other member that was last seen with the permit; 0: none */
     uint64_t trial;         /* a voter counts only if it has the entry at this index; 0: none */
     /* when an unconfirmed quorum counts as needing this member; 0: not running */

@@ -425,7 +425,7 @@ int join_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     struct invitation in = {0};
     int code = pem_check_library(e);
 
-    code = code ? code : line_input_read(&in, e);
+    code = code ? code : invitation_input_read(&in, e);
     if (code == 0) {
         code = in.kind == INVITATION_NEW_HOST ? take_invitation(ctl, inv, &in, e)
                                               : renewal_take(ctl, inv, &in, e);

@@ -140,7 +140,7 @@ static int read_stream(struct buf *text)
     return code;
 }
 
-int line_input_read(struct invitation *out, struct ctl_error *e)
+int invitation_input_read(struct invitation *out, struct ctl_error *e)
 {
     const bool is_terminal = tcgetattr(STDIN_FILENO, &saved) == 0;
     struct buf text = BUF_INIT;

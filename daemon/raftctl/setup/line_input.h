@@ -6,6 +6,6 @@
 
 /* Reads an invitation from standard input, on a terminal without echo. Returns 0, or a negative
  * code and the error. `out` has to be zeroed; call invitation_done() in both cases. */
-int line_input_read(struct invitation *out, struct ctl_error *e);
+int invitation_input_read(struct invitation *out, struct ctl_error *e);
 
 #endif

@@ -210,7 +210,7 @@ static void put_member(const json_t *answer, const json_t *id, struct buf *out)
 
 /* Appends the members that wait in a lock's queue, separated by `comma`. `mark` follows each
  * candidate that is not ready, or differs from the holder. */
-static void put_line(const json_t *answer, const json_t *row, const char *comma, const char *mark,
+static void put_queue(const json_t *answer, const json_t *row, const char *comma, const char *mark,
                      struct buf *out)
 {
     const json_t *line = json_object_get(row, "waiting_members");
@@ -345,7 +345,7 @@ static void next_cell(struct table *t, const json_t *answer, const json_t *row)
 {
     struct buf text = BUF_INIT;
 
-    put_line(answer, row, ",", t->keeps_ends ? "!" : "", &text);
+    put_queue(answer, row, ",", t->keeps_ends ? "!" : "", &text);
     cell_take(t, &text);
 }
 
@@ -513,7 +513,7 @@ static void put_holder(const json_t *answer, const json_t *row, struct buf *out)
                human_duration_text(answer_number(row, "ttl_ms", 0)).text,
                answer_number(row, "waiting", 0),
                json_array_size(json_object_get(row, "waiting_members")) ? ": " : "");
-    put_line(answer, row, ", ", "!", out);
+    put_queue(answer, row, ", ", "!", out);
     buf_put_u8(out, '\n');
 }
 

@@ -330,7 +330,7 @@ static void put_summary(const struct report_status *s, const struct application_
 
 /* Appends the one-line summary of the applications. If some are down, it covers only those. All but
  * the first normally get only their state, so that all names fit. */
-static void put_line(const struct report_status *s, struct buf *out)
+static void put_overall_summary(const struct report_status *s, struct buf *out)
 {
     const struct report_application *all = &s->application;
     const bool is_down = application_is_down(all->state);
@@ -426,7 +426,7 @@ void application_list_put_down(const struct report_status *s, const struct table
         buf_printf(out, "%s is down, and no member has an instance of it",
                    application_label(&column->key).text);
     } else {
-        buf_put_str(out, s->application.line);
+        buf_put_str(out, s->application.summary);
     }
 }
 
@@ -515,8 +515,8 @@ void application_list_fill(struct report_status *s)
         stays_down |= r->is_down && !r->proving_ms;
     }
     all->proving_ms = stays_down ? 0 : all->proving_ms;
-    put_line(s, &line);
-    (void)snprintf(all->line, sizeof all->line, "%s", buf_str(&line));
+    put_overall_summary(s, &line);
+    (void)snprintf(all->summary, sizeof all->summary, "%s", buf_str(&line));
     buf_done(&line);
 }
 

@@ -153,7 +153,7 @@ static raft_id find_leader(const struct server *s, struct dns_holder *out)
  * serve its clients, and clients retry a refused connection more readily than a failed lookup. */
 static raft_id find_holder(const struct server *s, const char *name, struct dns_holder *out)
 {
-    struct state_line line;
+    struct state_lock_queue line;
     int code = lock_name_find(node_state(s->node), name, &line);
 
     if (code) {

@@ -147,7 +147,7 @@ void lock_changes_report(struct buf *out, const struct node *node,
 {
     const struct lock_history *h = node_lock_history(node);
     const struct lock_record *r = lock_history_find(h, name.data, name.left);
-    const struct state_line line = state_line(node_state(node), name.data, name.left);
+    const struct state_lock_queue line = state_lock_queue(node_state(node), name.data, name.left);
     struct lock_change memory;
     const struct lock_log log = log_of(r, &memory);
     struct jw j = jw_open(out);

@@ -39,7 +39,7 @@ static void put_name(struct jw *j, const void *name, size_t name_size)
     }
 }
 
-static void put_waiting(struct jw *j, const struct state *state, const struct state_line *line)
+static void put_waiting(struct jw *j, const struct state *state, const struct state_lock_queue *line)
 {
     struct state_kv at = line->first;
 
@@ -83,7 +83,7 @@ static void put_units(struct jw *j, struct cursor units)
 static void put_differing(struct jw *j, const struct state *state, struct cursor name,
                           const struct lock_hosts *h)
 {
-    const struct note of_holder = notes_find(state, name, h->line.first.lease);
+    const struct note of_holder = notes_find(state, name, h->queue.first.lease);
 
     jw_array(j, "differing");
     for (uint32_t i = 0; i < h->differing_count; i++) {
@@ -106,7 +106,7 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
     struct lock_hosts h;
 
     lock_hosts_read(v->node, v->now, name, &h);
-    if (h.line.length) {
+    if (h.queue.length) {
         jw_u64(j, "standbys", h.standbys);
     }
     if (h.preferred) {
@@ -142,7 +142,7 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
 
 /* Writes a held lock as a JSON object, with up to `changes` recent changes. Returns the number of
  * steps that it took. */
-static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct state_line *line,
+static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct state_lock_queue *line,
                          uint32_t changes)
 {
     const struct state_kv *holder = &line->first;
@@ -239,7 +239,7 @@ struct listing {
     struct cursor from;     /* the name to start at */
     uint32_t changes;       /* how many changes to show for each lock */
     struct choice troubled; /* listed even if locks before them are left out */
-    struct state_line next; /* output: the first lock that was left out; length 0: none */
+    struct state_lock_queue next; /* output: the first lock that was left out; length 0: none */
 };
 
 static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listing *l)
@@ -247,9 +247,9 @@ static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listin
     const struct state *state = node_state(v->node);
     size_t end = j->out->size + LOCK_LIST_BYTES_MAX;
     uint8_t after[STATE_SHORT_KEY_MAX];
-    struct state_line line;
+    struct state_lock_queue line;
     uint32_t steps = 0, rows = 0, done = 0; /* done: troubled locks written so far */
-    bool has_more = state_line_from(state, l->from.data, l->from.left, &line);
+    bool has_more = state_lock_queue_from(state, l->from.data, l->from.left, &line);
 
     jw_array(j, "locks");
     for (; has_more && rows + l->troubled.count - done < LOCK_LIST_ROWS_MAX && j->out->size < end;
@@ -262,17 +262,17 @@ static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listin
         }
         memcpy(after, line.first.key, line.name_size);
         after[line.name_size] = 0; /* the lowest name after it */
-        has_more = state_line_from(state, after, line.name_size + 1U, &line);
+        has_more = state_lock_queue_from(state, after, line.name_size + 1U, &line);
     }
-    l->next = has_more ? line : (struct state_line){0};
+    l->next = has_more ? line : (struct state_lock_queue){0};
     for (; done < l->troubled.count; done++) {
         const struct cursor name = l->troubled.locks[done]->name;
 
-        line = state_line(state, name.data, name.left);
+        line = state_lock_queue(state, name.data, name.left);
         steps += put_lock(j, v, &line, l->changes);
     }
     jw_array_end(j);
-    jw_u64(j, "locks_count", state_lines(state));
+    jw_u64(j, "locks_count", state_lock_queue_count(state));
     jw_bool(j, "locks_partial", false);
     return steps;
 }
@@ -326,7 +326,7 @@ static uint32_t put_with_changes(struct jw *j, const struct lock_view *v)
 
     lock_scan_all(v->node, v->now, v->now_ms, &scan);
     const struct choice free_locks = choose(&scan, ABANDONED, FREE);
-    uint64_t held = state_lines(node_state(v->node));
+    uint64_t held = state_lock_queue_count(node_state(v->node));
     uint64_t share = LOCK_LIST_CHANGES / (held + free_locks.count + 1);
     struct listing l = {
         .changes = (uint32_t)min_u64(max_u64(share, LOCK_LIST_CHANGES_MIN), LOCK_LIST_CHANGES_MAX)};

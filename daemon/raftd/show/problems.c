@@ -58,6 +58,6 @@ void show_problems(struct server *s, const struct lock_scan *locks, bool shows_l
     out->application.view.has_report = !result.problems.is_partial;
     application_list_add_records(out, node_services(s->node), result.applications_down);
     note_start(s, h, &line);
-    (void)snprintf(h->line, sizeof h->line, "%s", buf_str(&line));
+    (void)snprintf(h->summary, sizeof h->summary, "%s", buf_str(&line));
     buf_done(&line);
 }

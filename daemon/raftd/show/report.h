@@ -82,7 +82,7 @@ struct report_tls {
 
 struct report_health {
     struct health verdict;
-    char line[REPORT_LINE_SIZE];
+    char summary[REPORT_LINE_SIZE];
     uint32_t unlinked; /* as in struct health_facts */
     bool is_unsettled; /* as in struct node_links */
     bool is_starting;  /* the health is bad, but perhaps only because this process is new */
@@ -111,7 +111,7 @@ struct report_application { /* the state of all applications together */
     uint64_t is_down; /* 0, 1 or REPORT_UNKNOWN */
     uint64_t count;   /* applications on this host */
     /* application_list_fill() sets these: */
-    char line[REPORT_LINE_SIZE / 2]; /* the summary; "": there is none */
+    char summary[REPORT_LINE_SIZE / 2]; /* the summary; "": there is none */
     uint32_t proving_ms;      /* the maximum of the rows; 0 if one is down without a new instance */
     struct service_view view; /* for writing the service records */
     uint32_t rows_count;

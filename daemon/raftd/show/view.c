@@ -307,7 +307,7 @@ static void view_data(const struct server *s, const struct lock_scan *scan,
     out->key_watches = watch_count(state_watches(state));
     out->history = state_history(state);
     out->history_max_bytes = s->config->history_bytes;
-    out->locks = state_lines(state);
+    out->locks = state_lock_queue_count(state);
     out->abandoned_locks = scan->abandoned;
     out->flapping_locks = scan->flapping;
     out->stuck_locks = scan->stuck;

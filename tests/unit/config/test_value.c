@@ -20,7 +20,7 @@ static void assert_takes(const char *section, const char *key, const char *value
 
     assert_int_equal(option_set(o, value, &config, &text), 0);
     assert_int_equal(text.size, 0);
-    option_print(o, &config, option_lines(o, &config) - 1, &text);
+    option_print(o, &config, option_value_count(o, &config) - 1, &text);
     assert_string_equal(buf_str(&text), canonical);
     buf_done(&text);
 }
@@ -282,7 +282,7 @@ static void http_addresses(void **state)
                    "more than 8 addresses; delete some, or listen on 0.0.0.0 or [::]");
     assert_refuses("http", "listen", "off", NOT_AN_ADDRESS("off"));
     assert_int_equal(option_set(option_find("http", "listen"), "", &config, NULL), 0);
-    assert_int_equal(option_lines(option_find("http", "listen"), &config), 0);
+    assert_int_equal(option_value_count(option_find("http", "listen"), &config), 0);
 }
 
 #define NOT_ONE_GROUP(text)                                                                        \

@@ -106,7 +106,7 @@ static struct report_status sample_leader(void)
         .need = 2,
         .tally = {3, 3, 3},
         .health = {.verdict = {.status = HEALTH_HEALTHY, .tolerates = 1},
-                   .line = "healthy: 3 voters",
+                   .summary = "healthy: 3 voters",
                    .by = 1},
         .disk_state = "ok",
         .tls = {.is_on = true,

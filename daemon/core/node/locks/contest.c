@@ -172,9 +172,9 @@ static int first_candidate(const struct lock_queue_entry *c, const struct state 
                             struct state_kv *out)
 {
     size_t name_size = c->prefix_size - 1U;
-    struct state_line line;
+    struct state_lock_queue line;
 
-    if (!state_line_from(state, c->own.bytes, name_size, &line) ||
+    if (!state_lock_queue_from(state, c->own.bytes, name_size, &line) ||
         span_order(line.first.key, line.name_size, c->own.bytes, name_size) != 0) {
         return -RD_ENOT_FOUND;
     }
@@ -217,7 +217,7 @@ int lock_queue_holder(const struct lock_queue_entry *c, const struct state *stat
 
 /* Returns true if the key still has its place in the queue, and gets it in `kv`. A key that was
  * deleted and put again has lost its place. */
-static bool is_in_line(const struct lock_queue_key *key, const struct state *state,
+static bool is_in_queue(const struct lock_queue_key *key, const struct state *state,
                        struct state_kv *kv)
 {
     return key->fence && state_get(state, key->bytes, key->size, kv) &&
@@ -237,10 +237,10 @@ int lock_queue_check(struct lock_queue_entry *c, const struct state *state)
     const struct state_lease *lease = state_lease(state, c->lease);
     struct state_kv own, ahead;
 
-    if (!is_in_line(&c->own, state, &own) || own.lease != c->lease || (lease && lease->ended)) {
+    if (!is_in_queue(&c->own, state, &own) || own.lease != c->lease || (lease && lease->ended)) {
         return -RD_ENO_LEASE;
     }
-    if (is_in_line(&c->ahead, state, &ahead) && ahead.lease == c->ahead_lease) {
+    if (is_in_queue(&c->ahead, state, &ahead) && ahead.lease == c->ahead_lease) {
         return LOCK_QUEUE_WAITS;
     }
     int code = find_ahead(c, state, &ahead);
@@ -262,9 +262,9 @@ struct watch *lock_queue_watch(const struct lock_queue_entry *c, const struct st
     uint8_t end[STATE_KEY_MAX];
     struct watch_wish wish = {.span = span_of_prefix(c->own.bytes, c->prefix_size, end),
                               .no_puts = c->lease != 0,
-                              .is_line = c->only_candidates,
+                              .is_lock_queue = c->only_candidates,
                               .token = token};
 
-    wish.span.end_size = wish.is_line ? 0 : wish.span.end_size;
+    wish.span.end_size = wish.is_lock_queue ? 0 : wish.span.end_size;
     return watch_open(state_watches(state), &wish);
 }

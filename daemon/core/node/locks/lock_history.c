@@ -416,7 +416,7 @@ static void settle(struct lock_history *h, struct lock_record *r, bool had_log, 
 static void review(struct lock_history *h, const struct event *e, const uint8_t *name,
                    uint16_t name_size)
 {
-    const struct state_line line = state_line(e->state, name, name_size);
+    const struct state_lock_queue line = state_lock_queue(e->state, name, name_size);
     struct lock_record *r = find(h, name, name_size);
 
     if (!r && line.length == 0) {
@@ -444,7 +444,7 @@ static void review(struct lock_history *h, const struct event *e, const uint8_t 
 static bool is_forgotten(const struct lock_record *r, const struct state *state)
 {
     const uint64_t revision = forgotten_at(state, cursor_over(r->name, r->name_size));
-    const struct state_line line = state_line(state, r->name, r->name_size);
+    const struct state_lock_queue line = state_lock_queue(state, r->name, r->name_size);
 
     for (uint32_t i = 0; i < r->log->count; i++) {
         if (r->log->changes[i].fence > revision) {
@@ -501,10 +501,10 @@ void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now
 static void continue_search(struct lock_history *h, const struct event *e)
 {
     struct lock_search *search = &h->search;
-    struct state_line line;
+    struct state_lock_queue line;
 
     for (uint32_t i = 0; i < LOCK_HISTORY_SEARCH_STEP && search->is_on; i++) {
-        search->is_on = state_line_from(e->state, search->from, search->from_size, &line);
+        search->is_on = state_lock_queue_from(e->state, search->from, search->from_size, &line);
         if (search->is_on) {
             review(h, e, line.first.key, line.name_size);
             memcpy(search->from, line.first.key, line.name_size);
@@ -578,7 +578,7 @@ void lock_history_applied(struct lock_history *h, const struct state *state,
     if (forgotten_is_new(state)) {
         drop_forgotten(h, state);
     }
-    for (uint32_t at = 0; state_changed_line(state, &at, &name);) {
+    for (uint32_t at = 0; state_changed_lock_queue(state, &at, &name);) {
         const struct event seen = {state, command, command->time_ms, now_ms};
         const struct event unseen = {.state = state, .at_ms = command->time_ms};
 

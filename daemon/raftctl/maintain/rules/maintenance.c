@@ -345,8 +345,8 @@ static enum maintenance_act come_back(struct maintenance *m, const struct mainte
     if (has_to_undrain(m, f)) {
         return MAINTENANCE_UNDRAIN;
     }
-    if (!f->is_in_lines) {
-        return MAINTENANCE_AWAIT_LINES;
+    if (!f->is_in_queues) {
+        return MAINTENANCE_AWAIT_QUEUES;
     }
     if (f->lacks_clients) {
         return MAINTENANCE_AWAIT_CLIENTS;

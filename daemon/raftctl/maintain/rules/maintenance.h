@@ -45,7 +45,7 @@ struct maintenance_facts {
     bool is_current; /* a linearizable read has succeeded. Otherwise the rest is not known */
     bool can_write, leads;
     bool other_is_drained;  /* another member has a drained candidate */
-    bool is_in_lines;       /* this member is back in all lock queues that the record names */
+    bool is_in_queues;       /* this member is back in all lock queues that the record names */
     bool has_successor;          /* another voter has one of this member's applications */
     enum exec_verdict exec; /* the state of those applications, from duties.h */
     enum maintenance_permit permit;
@@ -68,7 +68,7 @@ enum maintenance_act {
     MAINTENANCE_AWAIT_HOST,
     MAINTENANCE_AWAIT_MOVES,
     MAINTENANCE_AWAIT_EXEC,
-    MAINTENANCE_AWAIT_LINES,
+    MAINTENANCE_AWAIT_QUEUES,
     MAINTENANCE_AWAIT_CLIENTS,
     /* Actions that change something */
     MAINTENANCE_TAKE, /* stores the record, and then writes the permit */

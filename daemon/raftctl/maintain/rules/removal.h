@@ -39,7 +39,7 @@ enum removal_act {
     REMOVAL_MOVE,        /* poll, drain the member, and ask its holders to step down */
     REMOVAL_UNDRAIN,     /* remove the drain's lease */
     REMOVAL_ORDER,       /* request the membership change from the leader */
-    REMOVAL_CLEAR_LINES, /* take the removed member's candidates out of the lock queues */
+    REMOVAL_CLEAR_QUEUES, /* take the removed member's candidates out of the lock queues */
     /* Actions that end the command */
     REMOVAL_REFUSE_NEWCOMER,
     REMOVAL_REFUSE_ABSENT,

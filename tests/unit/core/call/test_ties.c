@@ -252,7 +252,7 @@ static void open_with_holder(void **state)
 
 static uint64_t holder(void)
 {
-    return state_line(state_at(desk.rig, 1), "a", 1).first.lease;
+    return state_lock_queue(state_at(desk.rig, 1), "a", 1).first.lease;
 }
 
 static void the_end_of_a_holder_passes_a_contestant_without_a_member(void **state)

@@ -120,7 +120,7 @@ static void no_client_sees_the_key_of_an_eviction(void **state)
     desk_native(&stream, desk.socket, NATIVE_WATCH, "", NULL,
                 (struct admin_request){.prefix = true}, 0);
     (void)desk_answer(ask(NATIVE_EVICT, "a", NONE));
-    assert_true(own_is_evicted(state_now(), 1) && state_lines(state_now()) == 1);
+    assert_true(own_is_evicted(state_now(), 1) && state_lock_queue_count(state_now()) == 1);
     assert_int_equal(state_keys(state_now()), 2);
     assert_null(strstr(desk_answer(ask(NATIVE_LIST, NULL, NONE)), "raftd"));
     assert_has(desk_answer(ask(NATIVE_LEASES, NULL, LEASE(1))), "\"keys\":[\"a/1\"]");

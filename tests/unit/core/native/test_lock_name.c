@@ -51,7 +51,7 @@ static void hold(struct state *s, const char *name)
 static const char *found(const struct state *s, const char *folded)
 {
     static char name[64];
-    struct state_line line;
+    struct state_lock_queue line;
     int code = lock_name_find(s, folded, &line);
 
     if (code) {
@@ -111,8 +111,8 @@ static void test_the_ends_of_names(void **state)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         hold(*state, names[i]);
     }
-    while (state_lines(*state) < LOCK_NAME_SCAN_MAX) {
-        (void)snprintf(name, sizeof name, "job/%u", (unsigned)state_lines(*state));
+    while (state_lock_queue_count(*state) < LOCK_NAME_SCAN_MAX) {
+        (void)snprintf(name, sizeof name, "job/%u", (unsigned)state_lock_queue_count(*state));
         hold(*state, name);
     }
     assert_true(lock_name_may_end_with(*state, "eu"));

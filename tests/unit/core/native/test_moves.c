@@ -56,10 +56,10 @@ static void evict(uint64_t lease)
 static const char *line_text(void)
 {
     static char text[64];
-    struct state_line line;
+    struct state_lock_queue line;
     size_t size = 0;
 
-    assert_true(state_line_from(state_now(), "a", 1, &line));
+    assert_true(state_lock_queue_from(state_now(), "a", 1, &line));
     struct state_kv kv = line.first;
     do {
         const struct candidate_flags marks = candidate_flags_find(state_now(), kv.lease);

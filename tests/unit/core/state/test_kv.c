@@ -244,15 +244,15 @@ static bool is_in_line(const struct kv_item *item, const char *name)
 /* False: the name has no contestant. */
 static bool check_line(const struct kv_map *m, const char *name, uint64_t revisions)
 {
-    const struct line_head head = line_from(&m->lines, name, strlen(name));
+    const struct queue_index_head head = queue_index_from(&m->lock_queues, name, strlen(name));
     const struct kv_item *ahead = NULL;
     uint64_t length = 0;
 
     for (uint64_t revision = 1; revision <= revisions; revision++) {
         for (struct kv_item *item = kv_lower_bound(m, NULL, 0); item; item = kv_next(item)) {
             if (item->create_revision == revision && is_in_line(item, name)) {
-                assert_ptr_equal(line_neighbour(&m->lines, item, true), ahead);
-                assert_true(!ahead || line_neighbour(&m->lines, ahead, false) == item);
+                assert_ptr_equal(queue_index_neighbour(&m->lock_queues, item, true), ahead);
+                assert_true(!ahead || queue_index_neighbour(&m->lock_queues, ahead, false) == item);
                 assert_true(ahead || item == head.first);
                 ahead = item;
                 length++;
@@ -297,7 +297,7 @@ static void sums_and_lines_follow_the_keys(void **unused)
         for (unsigned i = 0; step % 16 == 0 && i < NAMES; i++) {
             lines += check_line(&m, names[i], REVISIONS);
         }
-        assert_true(step % 16 || lines == m.lines.count);
+        assert_true(step % 16 || lines == m.lock_queues.count);
     }
     kv_map_done(&m);
 }

@@ -17,7 +17,7 @@ static struct world world_of(struct maintenance m)
 {
     return (struct world){
         m,
-        {.is_current = true, .can_write = true, .is_in_lines = true, .quorum = MAINTENANCE_SPARE}};
+        {.is_current = true, .can_write = true, .is_in_queues = true, .quorum = MAINTENANCE_SPARE}};
 }
 
 static enum maintenance_act step(struct world *w)
@@ -238,7 +238,7 @@ static void m5_a_member_is_back_in_three_steps(void **state)
     struct world w = working((struct maintenance){.has_check = true});
 
     (void)state;
-    w.f.is_current = w.f.is_in_lines = false;
+    w.f.is_current = w.f.is_in_queues = false;
     NEXT(&w, AWAIT_RAFTD);
     w.f.is_current = true;
     w.f.can_write = false;
@@ -249,8 +249,8 @@ static void m5_a_member_is_back_in_three_steps(void **state)
     NEXT(&w, CHECK);
     NEXT(&w, UNDRAIN);
     w.f.is_late = true;
-    NEXT(&w, AWAIT_LINES);
-    w.f.is_in_lines = true;
+    NEXT(&w, AWAIT_QUEUES);
+    w.f.is_in_queues = true;
     NEXT(&w, RETURN);
     NEXT(&w, FINISH);
 }

@@ -17,7 +17,7 @@ static const char *const act_names[REMOVAL_ACTS] = {
     NAME(POLL),         NAME(CATCH_UP),        NAME(LIST),
     NAME(ADD),          NAME(CHECK_LOCKS),          NAME(PROBE),
     NAME(MOVE),         NAME(UNDRAIN),         NAME(ORDER),
-    NAME(CLEAR_LINES),  NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
+    NAME(CLEAR_QUEUES),  NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
     NAME(REFUSE_STUCK), NAME(REFUSE_UNMOVED),  NAME(FAIL),
     NAME(FINISH),       NAME(REFUSE_OUTAGE)};
 static const char *const notice_names[REMOVAL_NOTICES] = {

@@ -14,7 +14,7 @@
 
 static const char *const act_names[MAINTENANCE_ACTS] = {
     ACT(POLL),          ACT(AWAIT_RAFTD), ACT(AWAIT_PERMIT),  ACT(AWAIT_QUORUM), ACT(AWAIT_UNDRAIN),
-    ACT(AWAIT_STANDBY), ACT(AWAIT_JOB),   ACT(AWAIT_HOST),    ACT(AWAIT_MOVES),  ACT(AWAIT_LINES),
+    ACT(AWAIT_STANDBY), ACT(AWAIT_JOB),   ACT(AWAIT_HOST),    ACT(AWAIT_MOVES),  ACT(AWAIT_QUEUES),
     ACT(AWAIT_CLIENTS), ACT(TAKE),        ACT(DRAIN),         ACT(HAND_OVER),    ACT(CONFIRM),
     ACT(RUN),           ACT(REBOOT),      ACT(CHECK),         ACT(UNDRAIN),      ACT(RETURN),
     ACT(BACK_OFF),      ACT(REFUSE),      ACT(GIVE_UP),       ACT(ABANDON),      ACT(FAIL_LOST),
@@ -53,7 +53,7 @@ static struct maintenance_facts facts_in(const char *line)
                                       .exec = has(line, "proving")    ? EXEC_PROVING
                                               : has(line, "restarts") ? EXEC_RESTARTS
                                                                       : EXEC_LASTS,
-                                      .is_in_lines = !has(line, "outside-a-queue"),
+                                      .is_in_queues = !has(line, "outside-a-queue"),
                                       .permit = has(line, "own")     ? MAINTENANCE_OWN
                                                 : has(line, "taken") ? MAINTENANCE_TAKEN
                                                                      : MAINTENANCE_FREE,
