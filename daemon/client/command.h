@@ -62,7 +62,7 @@ struct command {
     /* For a command that changes something: the advice to print if no answer came, so that the
      * outcome is unknown. NULL for a read-only command. */
     const char *unanswered;
-    bool is_order;    /* each use leaves an audit record, with the user, on all members */
+    bool is_audited;    /* each use leaves an audit record, with the user, on all members */
     bool progress;    /* replies before the last one report progress */
     bool awaits_stop; /* a signal is its normal end: SIGHUP, SIGINT and SIGTERM stay blocked */
     bool no_batch;    /* not allowed as a line of `batch`, like all commands with `run` */

@@ -130,27 +130,27 @@ static void send_audit_request(const struct ctl *ctl, const char *name, struct a
     client_close(&client);
 }
 
-struct admin_request order_begin(const struct ctl *ctl, const struct invocation *inv)
+struct admin_request command_audit_begin(const struct ctl *ctl, const struct invocation *inv)
 {
-    struct admin_request order = {.key = arguments_of(inv)};
+    struct admin_request record = {.key = arguments_of(inv)};
 
-    entropy_fill(&order.run.id, sizeof order.run.id);
-    order.lock = inv->set[OPT_LOCK] || inv->command->names_lock ? blob_copy("1", 1) : NULL;
-    (void)snprintf(order.text, sizeof order.text, "%s", inv->command->name);
-    name_user(order.address, sizeof order.address);
-    send_audit_request(ctl, "begin-order", &order);
-    order.run.elapsed_ms = mono_now_ms(); /* order_end() subtracts it */
-    return order;
+    entropy_fill(&record.run.id, sizeof record.run.id);
+    record.lock = inv->set[OPT_LOCK] || inv->command->names_lock ? blob_copy("1", 1) : NULL;
+    (void)snprintf(record.text, sizeof record.text, "%s", inv->command->name);
+    name_user(record.address, sizeof record.address);
+    send_audit_request(ctl, "begin-order", &record);
+    record.run.elapsed_ms = mono_now_ms(); /* command_audit_end() subtracts it */
+    return record;
 }
 
-void order_end(const struct ctl *ctl, struct admin_request *order, int status,
+void command_audit_end(const struct ctl *ctl, struct admin_request *record, int status,
                const struct ctl_error *e)
 {
-    order->run.elapsed_ms = mono_now_ms() - order->run.elapsed_ms;
-    order->run.status = (uint32_t)(status >= 0 ? status
+    record->run.elapsed_ms = mono_now_ms() - record->run.elapsed_ms;
+    record->run.status = (uint32_t)(status >= 0 ? status
                                    : e->status ? e->status
                                                : err_exit_ctl(status));
-    order->reason = status < 0 ? (uint32_t)-status : 0;
-    send_audit_request(ctl, "end-order", order);
-    admin_request_done(order);
+    record->reason = status < 0 ? (uint32_t)-status : 0;
+    send_audit_request(ctl, "end-order", record);
+    admin_request_done(record);
 }

@@ -6,11 +6,11 @@
 #include "client/command.h"
 
 /* Reports to raftd that the user has started this command. Returns the audit record, which the
- * caller passes to order_end(). */
-struct admin_request order_begin(const struct ctl *ctl, const struct invocation *inv);
+ * caller passes to command_audit_end(). */
+struct admin_request command_audit_begin(const struct ctl *ctl, const struct invocation *inv);
 /* Reports to raftd how the command has ended, and frees the audit record. `status` and `e` are the
  * command's result, as a run_fn returns it. */
-void order_end(const struct ctl *ctl, struct admin_request *order, int status,
+void command_audit_end(const struct ctl *ctl, struct admin_request *record, int status,
                const struct ctl_error *e);
 
 #endif

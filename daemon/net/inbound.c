@@ -228,7 +228,7 @@ static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
 
     if (in->id == 0) {
         in->id = hello->id;
-        in->heard = ++in->net->order;
+        in->heard = ++in->net->sequence;
         in->hello = mem_alloc(sizeof *in->hello);
         conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
     }

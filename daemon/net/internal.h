@@ -229,7 +229,7 @@ struct net {
     struct listener *listener;
     struct resolver *resolver;
     struct prng prng; /* for the jitter of retries */
-    uint64_t order;   /* counts dials and first hellos, to show which came first */
+    uint64_t sequence;   /* counts dials and first hellos, to show which came first */
     struct log_limit log_limit;
     struct net_hello {
         struct buf frame; /* empty before the first net_set_hello() */

@@ -529,7 +529,7 @@ static void link_connect(struct link *l)
                                        .follows_loss = l->is_urgent};
 
     l->verdict.refusal.code = 0;
-    l->dialled = ++l->net->order;
+    l->dialled = ++l->net->sequence;
     link_set_state(l, LINK_CONNECTING);
     if (l->is_urgent) {
         link_arm(l, NET_REDIAL_MS);

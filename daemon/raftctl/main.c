@@ -79,13 +79,13 @@ static void end_as_any_process(void)
 
 static int run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    if (!inv->command->is_order || inv->set[OPT_DRY_RUN]) {
+    if (!inv->command->is_audited || inv->set[OPT_DRY_RUN]) {
         return command_run(ctl, inv, e);
     }
-    struct admin_request order = order_begin(ctl, inv);
+    struct admin_request record = command_audit_begin(ctl, inv);
     const int status = command_run(ctl, inv, e);
 
-    order_end(ctl, &order, status, e);
+    command_audit_end(ctl, &record, status, e);
     return status;
 }
 

@@ -221,8 +221,8 @@ static void inbox_message(struct server *s, struct inbox_item *item)
 {
     uint64_t term = item->message.type == PEER_RAFT ? item->message.raft.term : 0;
 
-    if (item->message.type == PEER_PROGRESS && item->message.progress->orders) {
-        commands_orders_receive(s, item->from, item->message.progress->orders);
+    if (item->message.type == PEER_PROGRESS && item->message.progress->audit_records) {
+        commands_audit_receive(s, item->from, item->message.progress->audit_records);
         peer_msg_done(&item->message);
         return;
     }
@@ -249,13 +249,13 @@ static void inbox_give(struct server *s, struct inbox_item *item)
     case INBOX_HELLO:
         node_hello(n, item->hello);
         node_link_up(n, item->hello->id, net_address(s->net, item->hello->id));
-        commands_orders_send(s, item->hello->id);
+        commands_audit_send(s, item->hello->id);
         mem_free(item->hello);
         break;
     case INBOX_LINK_DOWN:
         if (net_is_connected(s->net, item->from)) { /* its queue was full, or it reconnected */
             node_messages_lost(n, item->from);
-            commands_orders_send(s, item->from);
+            commands_audit_send(s, item->from);
         } else {
             node_link_down(n, item->from);
         }

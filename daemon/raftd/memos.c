@@ -43,8 +43,8 @@ static bool restore_problems(struct server *s, const struct buf *in)
 
     past_problems_decode(&s->past, &rest);
     problem_scan_resume(&s->problems.scan, &s->past);
-    orders_merge(&s->orders, &rest, 0, NULL, NULL);
-    s->cache_files[CACHE_FILE_PROBLEMS].saved = s->orders.edits; /* merging counts as edits */
+    audit_log_merge(&s->audit_records, &rest, 0, NULL, NULL);
+    s->cache_files[CACHE_FILE_PROBLEMS].saved = s->audit_records.edits; /* merging counts as edits */
     const bool is_intact = !rest.bad;
     past_problems_decode(&s->failures, &rest); /* a file written by 0.9.0 has no failures */
     return is_intact;
@@ -86,7 +86,7 @@ static void encode_addresses(const struct server *s, struct buf *out)
 static void encode_problems(const struct server *s, struct buf *out)
 {
     past_problems_encode(&s->past, out);
-    orders_encode(&s->orders, 0, out);
+    audit_log_encode(&s->audit_records, 0, out);
     past_problems_encode(&s->failures, out);
 }
 
@@ -119,7 +119,7 @@ static const struct {
                      "known copies of data directories are forgotten", .needs_cluster = true},
     [CACHE_FILE_ADDRESSES] = {"addresses", ADDRESS_BOOK_BYTES_MAX, restore_addresses, encode_addresses,
                         "the last addresses of host names are forgotten", .needs_cluster = false},
-    [CACHE_FILE_PROBLEMS] = {"problems", 2 * PAST_PROBLEMS_BYTES_MAX + ORDERS_BYTES_MAX, restore_problems,
+    [CACHE_FILE_PROBLEMS] = {"problems", 2 * PAST_PROBLEMS_BYTES_MAX + AUDIT_LOG_BYTES_MAX, restore_problems,
                        encode_problems, "a part of the history of problems and orders is lost",
                        .needs_cluster = true, .pause_ms = 1000, .bytes_per_ms = 16},
     [CACHE_FILE_BACKUP] = {"backup", SERVER_BACKUP_FILE_BYTES, raftd_backup_result_restore,
@@ -136,7 +136,7 @@ static uint64_t edits_of(const struct server *s, enum cache_file_kind m)
                                    [CACHE_FILE_COPIES] = node_copies_edits(s->node),
                                    [CACHE_FILE_ADDRESSES] = s->book.edits,
                                    [CACHE_FILE_PROBLEMS] =
-                                       s->past.edits + s->orders.edits + s->failures.edits,
+                                       s->past.edits + s->audit_records.edits + s->failures.edits,
                                    [CACHE_FILE_BACKUP] = s->backup.edits};
 
     return edits[m];

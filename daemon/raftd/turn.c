@@ -194,7 +194,7 @@ static int take_output(struct server *s, const struct node_out *out)
     commands_status_forget(s); /* the status is rendered once for all of these answers */
     show_log_lines_turn(s, out);
     if (out->swap.index) {
-        commands_order_of_swap(s, &out->swap);
+        commands_audit_swap(s, &out->swap);
     }
     server_files_note(s, out);
     node_witness(s->node, &s->leaders);

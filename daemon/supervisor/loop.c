@@ -222,12 +222,12 @@ static void apply_reload(struct loop *l)
 
 static void handle_reload(struct loop *l)
 {
-    const enum reload_order order =
+    const enum reload_action action =
         l->plan.reload ? reload_turn(l->plan.reload, &l->context) : RELOAD_NOTHING;
 
-    if (order == RELOAD_APPLY) {
+    if (action == RELOAD_APPLY) {
         apply_reload(l);
-    } else if (order == RELOAD_LEAVE) {
+    } else if (action == RELOAD_LEAVE) {
         dispatch_event(l, &(struct supervisor_event){.type = EVENT_SIGNAL});
     }
 }

@@ -139,7 +139,7 @@ static bool answer(struct reload *r, enum reload_answer result, struct buf *text
 
 /* Abandons a reload whose client has given up, because that client has already reported a failure
  * to its user. */
-static enum reload_order drop(struct reload *r)
+static enum reload_action drop(struct reload *r)
 {
     (void)snprintf(r->service->remark, sizeof r->service->remark,
                    "the last reload is dropped, because its command has given up: reload again");
@@ -183,7 +183,7 @@ static void take_live_keys(struct invocation *inv, struct invocation *next)
     }
 }
 
-static enum reload_order apply(struct reload *r, const struct reading *news,
+static enum reload_action apply(struct reload *r, const struct reading *news,
                                struct invocation *next, struct buf *texts)
 {
     struct buf text = BUF_INIT, names = BUF_INIT;
@@ -208,7 +208,7 @@ static enum reload_order apply(struct reload *r, const struct reading *news,
     return has_changes ? RELOAD_APPLY : RELOAD_NOTHING;
 }
 
-static enum reload_order leave(struct reload *r, const struct reading *news)
+static enum reload_action leave(struct reload *r, const struct reading *news)
 {
     struct buf text = BUF_INIT;
 
@@ -224,7 +224,7 @@ static enum reload_order leave(struct reload *r, const struct reading *news)
     return RELOAD_LEAVE;
 }
 
-static enum reload_order take_reading(struct reload *r, const struct resource_context *c,
+static enum reload_action take_reading(struct reload *r, const struct resource_context *c,
                                       const struct reading *news, struct invocation *next,
                                       struct buf *texts)
 {
@@ -303,15 +303,15 @@ mono_ms reload_poll(const struct reload *r, struct pollfd *p)
     return r->reader.pid ? UINT64_MAX : r->reader_at;
 }
 
-enum reload_order reload_turn(struct reload *r, const struct resource_context *c)
+enum reload_action reload_turn(struct reload *r, const struct resource_context *c)
 {
     static struct invocation next; /* too large for the stack */
-    enum reload_order order = RELOAD_NOTHING;
+    enum reload_action action = RELOAD_NOTHING;
     struct buf texts = BUF_INIT;
     struct reading news;
 
     if (r->starts_again) {
-        return order;
+        return action;
     }
     accept_client(r);
     if (!r->reader.pid && mono_now_ms() >= r->reader_at) {
@@ -319,15 +319,15 @@ enum reload_order reload_turn(struct reload *r, const struct resource_context *c
     }
     const int code = r->reader.pid ? reader_next(&r->reader, &news, &next, &texts) : 0;
     if (code > 0) {
-        order = take_reading(r, c, &news, &next, &texts);
+        action = take_reading(r, c, &news, &next, &texts);
     } else if (code < 0) {
         subprocess_end(&r->reader);
     }
     buf_done(&texts);
-    if (order != RELOAD_APPLY && !supervisor_is_storing(c->supervisor)) {
+    if (action != RELOAD_APPLY && !supervisor_is_storing(c->supervisor)) {
         dismiss(r);
     }
-    return order;
+    return action;
 }
 
 /* ---- The end ---- */

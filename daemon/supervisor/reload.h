@@ -41,7 +41,7 @@ struct reload {              /* starts as all zeros */
     bool starts_again;
 };
 
-enum reload_order {
+enum reload_action {
     RELOAD_NOTHING,
     RELOAD_APPLY, /* the invocation and the owner's plan have changed */
     RELOAD_LEAVE, /* the loop has to end. Only in PHASE_OUTSIDE */
@@ -60,7 +60,7 @@ void reload_listen(struct reload *r);
 
 mono_ms reload_poll(const struct reload *r,
                     struct pollfd *p); /* fills RELOAD_FDS entries; returns the next due time */
-enum reload_order reload_turn(struct reload *r, const struct resource_context *c);
+enum reload_action reload_turn(struct reload *r, const struct resource_context *c);
 /* Executes raftctl again if a reload has asked for that. Otherwise returns `code`, the result of
  * the loop. */
 int reload_finish(struct reload *r, int code, struct ctl_error *e);

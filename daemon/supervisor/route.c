@@ -80,7 +80,7 @@ static void read_reports(struct route *r, const struct resource_context *c)
     int code;
 
     while ((code = next_report(r, &report)) > 0) {
-        if (r->attach.call && report.number == r->order.number) {
+        if (r->attach.call && report.number == r->command.number) {
             take(r, c, &report);
         }
     }
@@ -102,23 +102,23 @@ static int start_runner(struct route *r, const struct resource_context *c)
     return code;
 }
 
-static void send_order(struct route *r, const struct resource_context *c)
+static void send_command(struct route *r, const struct resource_context *c)
 {
     const struct deadline *d = &c->supervisor->tenure.deadline;
 
-    r->order.claim_until = r->order.call == ATTACH_MOVE ? deadline_kill_at(d) : UINT64_MAX;
-    subprocess_send(&r->runner, &r->order, sizeof r->order);
+    r->command.claim_until = r->command.call == ATTACH_MOVE ? deadline_kill_at(d) : UINT64_MAX;
+    subprocess_send(&r->runner, &r->command, sizeof r->command);
 }
 
-static void order(struct route *r, const struct resource_context *c, enum attach_call call)
+static void start_call(struct route *r, const struct resource_context *c, enum attach_call call)
 {
-    r->order = (struct attach_runner_order){
-        .number = r->order.number + 1, .call = call, .limit_ms = attach_call_ms(&r->attach)};
-    r->overdue_at = ctl_deadline(r->order.limit_ms + END_MS);
+    r->command = (struct attach_runner_command){
+        .number = r->command.number + 1, .call = call, .limit_ms = attach_call_ms(&r->attach)};
+    r->overdue_at = ctl_deadline(r->command.limit_ms + END_MS);
     if (!r->runner.pid && start_runner(r, c)) {
         lose_runner(r, c, "cannot be started");
     } else {
-        send_order(r, c);
+        send_command(r, c);
     }
 }
 
@@ -136,7 +136,7 @@ static enum attach_verdict advance(struct route *r, const struct resource_contex
     read_reports(r, c);
     const enum attach_call call = attach_step(&r->attach, &facts, mono_now_ms());
     if (call) {
-        order(r, c, call);
+        start_call(r, c, call);
     }
     route_cache_update(&r->cache, &c->how, r->attach.is_here);
     r->resource.fds[0] = r->runner.pid ? r->runner.socket : -1;
@@ -236,7 +236,7 @@ static void renew(struct resource *resource, struct resource_context *c)
     struct route *r = resource->self;
 
     if (r->attach.call == ATTACH_MOVE) {
-        send_order(r, c);
+        send_command(r, c);
     }
 }
 

@@ -15,7 +15,7 @@ struct route {
     struct route_cache cache;
     struct subprocess runner;
     pid_t group;                      /* the process group of the running call; 0 if none */
-    struct attach_runner_order order; /* the last command to the runner */
+    struct attach_runner_command command; /* the last command to the runner */
     mono_ms overdue_at;               /* the runner has to report by then */
     /* why the last `where` and the last `move` failed */
     char unheard[ROUTE_WHY_SIZE], unmoved[ROUTE_WHY_SIZE];

@@ -45,7 +45,7 @@ static void check_round_trip(const ProtobufCMessage *message)
     rd_assert(
         transcode_in(cursor_over(text.data, text.size), message->descriptor, 1, &again, &why) == 0);
     struct buf before = packed(message), after = packed(again.items[0]);
-    rd_assert(span_order(before.data, before.size, after.data, after.size) == 0);
+    rd_assert(key_compare(before.data, before.size, after.data, after.size) == 0);
     buf_done(&before);
     buf_done(&after);
     buf_done(&text);
@@ -209,7 +209,7 @@ static void check_txn(const Etcd__TxnRequest *request, const struct user *user, 
     run("p\0pa\0p\xff\0o\xff\0q\0", txn, c.writes, user, &seen);
     if (user) {
         run("p\0pa\0p\xff\0\x01\0\xff\0", txn, c.writes, user, &twin);
-        rd_assert(span_order(seen.data, seen.size, twin.data, twin.size) == 0);
+        rd_assert(key_compare(seen.data, seen.size, twin.data, twin.size) == 0);
     }
     buf_done(&seen);
     buf_done(&twin);

@@ -192,7 +192,7 @@ static const struct act {
     [REMOVAL_PROBE] = {"probes", probe},
     [REMOVAL_MOVE] = {"moves the locks", survey},
     [REMOVAL_UNDRAIN] = {"undrains", list},
-    [REMOVAL_ORDER] = {"asks the leader", order},
+    [REMOVAL_REQUEST_CHANGE] = {"asks the leader", order},
     [REMOVAL_CLEAR_QUEUES] = {"clears the queues", list},
     [REMOVAL_REFUSE_NEWCOMER] = {"refuses the newcomer", refuse_newcomer},
     [REMOVAL_REFUSE_ABSENT] = {"refuses for a maintenance", NULL},

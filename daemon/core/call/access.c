@@ -28,7 +28,7 @@ bool user_may_use(const struct user *user, const struct span *keys)
     const struct span own = keys_of(user, end);
     bool ends_within = span_is_endless(&own) ||
                        (!span_is_endless(keys) &&
-                        span_order(keys->end, keys->end_size, own.end, own.end_size) <= 0);
+                        key_compare(keys->end, keys->end_size, own.end, own.end_size) <= 0);
 
     return ends_within && span_has(&own, keys->key, keys->key_size);
 }

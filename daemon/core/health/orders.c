@@ -6,11 +6,11 @@
 
 enum { SKEW_MS = 1000 }; /* a smaller difference between two clocks may be message delay */
 
-static_assert((sizeof(struct order) + 32) * ORDERS_MAX <= ORDERS_BYTES_MAX, "all orders fit");
+static_assert((sizeof(struct audit_record) + 32) * AUDIT_LOG_MAX <= AUDIT_LOG_BYTES_MAX, "all orders fit");
 
-const struct order *orders_find(const struct orders *o, uint64_t id)
+const struct audit_record *audit_log_find(const struct audit_log *o, uint64_t id)
 {
-    for (const struct order *item = o->items; item < o->items + o->count; item++) {
+    for (const struct audit_record *item = o->items; item < o->items + o->count; item++) {
         if (item->id == id) {
             return item;
         }
@@ -18,9 +18,9 @@ const struct order *orders_find(const struct orders *o, uint64_t id)
     return NULL;
 }
 
-bool orders_is_under_way(const struct orders *o, uint32_t member, uint32_t pid)
+bool audit_log_is_under_way(const struct audit_log *o, uint32_t member, uint32_t pid)
 {
-    for (const struct order *item = o->items; item < o->items + o->count; item++) {
+    for (const struct audit_record *item = o->items; item < o->items + o->count; item++) {
         if (item->member == member && item->pid == pid && !item->has_ended) {
             return true;
         }
@@ -28,63 +28,63 @@ bool orders_is_under_way(const struct orders *o, uint32_t member, uint32_t pid)
     return false;
 }
 
-static bool is_before(const struct order *a, const struct order *b)
+static bool is_before(const struct audit_record *a, const struct audit_record *b)
 {
     return a->number != b->number ? a->number < b->number : a->id < b->id;
 }
 
 /* Inserts an audit record in sorted position, and returns it. Returns NULL if the set is full of
  * later records. */
-static const struct order *insert(struct orders *o, const struct order *order)
+static const struct audit_record *insert(struct audit_log *o, const struct audit_record *audit)
 {
-    if (o->count == ORDERS_MAX) {
-        if (is_before(order, &o->items[0])) {
+    if (o->count == AUDIT_LOG_MAX) {
+        if (is_before(audit, &o->items[0])) {
             return NULL;
         }
         memmove(o->items, o->items + 1, --o->count * sizeof *o->items);
     }
-    struct order *place = o->items + o->count++;
-    for (; place > o->items && is_before(order, place - 1); place--) {
+    struct audit_record *place = o->items + o->count++;
+    for (; place > o->items && is_before(audit, place - 1); place--) {
         *place = place[-1];
     }
-    *place = *order;
+    *place = *audit;
     o->edits++;
     return place;
 }
 
 /* Adds an audit record, or copies its result into the known record with the same id. Returns the
  * stored record, or NULL if nothing has changed. */
-static const struct order *take(struct orders *o, const struct order *order)
+static const struct audit_record *take(struct audit_log *o, const struct audit_record *audit)
 {
-    const struct order *found = orders_find(o, order->id);
+    const struct audit_record *found = audit_log_find(o, audit->id);
 
     if (!found) {
-        return insert(o, order);
+        return insert(o, audit);
     }
-    if (found->has_ended || !order->has_ended) {
+    if (found->has_ended || !audit->has_ended) {
         return NULL;
     }
-    struct order *known = &o->items[found - o->items];
+    struct audit_record *known = &o->items[found - o->items];
     known->has_ended = true;
-    known->took_ms = order->took_ms;
-    known->status = order->status;
-    memcpy(known->error, order->error, sizeof known->error);
+    known->took_ms = audit->took_ms;
+    known->status = audit->status;
+    memcpy(known->error, audit->error, sizeof known->error);
     o->edits++;
     return known;
 }
 
-const struct order *orders_note(struct orders *o, struct order order)
+const struct audit_record *audit_log_record(struct audit_log *o, struct audit_record audit)
 {
-    order.number = o->count ? o->items[o->count - 1].number + 1 : 1;
-    return take(o, &order);
+    audit.number = o->count ? o->items[o->count - 1].number + 1 : 1;
+    return take(o, &audit);
 }
 
 /* ---- Encoding: the clock, and then each audit record ---- */
 
-void orders_encode(const struct orders *o, uint64_t wall_ms, struct buf *out)
+void audit_log_encode(const struct audit_log *o, uint64_t wall_ms, struct buf *out)
 {
     buf_put_u64(out, wall_ms);
-    for (const struct order *item = o->items; item < o->items + o->count; item++) {
+    for (const struct audit_record *item = o->items; item < o->items + o->count; item++) {
         const size_t at = records_begin(out);
 
         buf_put_u64(out, item->id);
@@ -107,7 +107,7 @@ void orders_encode(const struct orders *o, uint64_t wall_ms, struct buf *out)
     records_close(out);
 }
 
-static bool decode(struct cursor *in, struct order *item)
+static bool decode(struct cursor *in, struct audit_record *item)
 {
     item->id = cursor_u64(in);
     item->number = cursor_u64(in);
@@ -136,19 +136,19 @@ static uint64_t translate(uint64_t at_ms, uint64_t theirs_ms, uint64_t ours_ms)
     return own_ms <= INT64_MAX ? own_ms : 0;
 }
 
-void orders_merge(struct orders *o, struct cursor *in, uint64_t wall_ms, orders_news_fn *news,
+void audit_log_merge(struct audit_log *o, struct cursor *in, uint64_t wall_ms, audit_log_change_fn *news,
                   void *arg)
 {
     const uint64_t theirs_ms = cursor_u64(in);
     struct cursor record;
-    struct order order;
+    struct audit_record audit;
 
     while (records_next(in, &record)) {
-        if (!decode(&record, &order)) {
+        if (!decode(&record, &audit)) {
             continue;
         }
-        order.at_ms = translate(order.at_ms, theirs_ms, wall_ms);
-        const struct order *taken = take(o, &order);
+        audit.at_ms = translate(audit.at_ms, theirs_ms, wall_ms);
+        const struct audit_record *taken = take(o, &audit);
         if (taken && news) {
             news(arg, taken);
         }

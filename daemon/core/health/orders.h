@@ -10,13 +10,13 @@
 #include "base/buf.h"
 
 enum {
-    ORDERS_MAX = 64,
-    ORDERS_BYTES_MAX = 32 << 10, /* maximum size of the encoded set */
+    AUDIT_LOG_MAX = 64,
+    AUDIT_LOG_BYTES_MAX = 32 << 10, /* maximum size of the encoded set */
 };
 
-#define ORDER_NO_UID UINT32_MAX /* the client is not local */
+#define AUDIT_NO_UID UINT32_MAX /* the client is not local */
 
-struct order {
+struct audit_record {
     uint64_t id;     /* random */
     uint64_t number; /* above all numbers that its member knew; the lowest is dropped first */
     uint64_t at_ms;  /* on the wall clock of this node */
@@ -32,29 +32,29 @@ struct order {
     char error[32]; /* the word for its error, or "" */
 };
 
-struct orders {
-    struct order items[ORDERS_MAX]; /* sorted by number, then id */
+struct audit_log {
+    struct audit_record items[AUDIT_LOG_MAX]; /* sorted by number, then id */
     uint32_t count;
     uint64_t edits; /* grows whenever the items change */
 };
 
 /* Called for each audit record that is new, or whose command has just ended. */
-typedef void orders_news_fn(void *arg, const struct order *order);
+typedef void audit_log_change_fn(void *arg, const struct audit_record *audit);
 
 /* Returns the audit record with this id, or NULL if there is none. */
-const struct order *orders_find(const struct orders *o, uint64_t id);
+const struct audit_record *audit_log_find(const struct audit_log *o, uint64_t id);
 /* Returns true if the process `pid` on `member` has begun an admin command that has not ended. */
-bool orders_is_under_way(const struct orders *o, uint32_t member, uint32_t pid);
+bool audit_log_is_under_way(const struct audit_log *o, uint32_t member, uint32_t pid);
 /* Records an admin command that was given on this member, or the end of a known one, and assigns
  * its number. Returns the record in the set, or NULL if the set did not change. */
-const struct order *orders_note(struct orders *o, struct order order);
+const struct audit_record *audit_log_record(struct audit_log *o, struct audit_record audit);
 
 /* Appends all audit records, for the cache file or for another member. `wall_ms` is the caller's
  * clock, by which the receiver corrects the times. For the cache file, it is 0 on both sides. */
-void orders_encode(const struct orders *o, uint64_t wall_ms, struct buf *out);
+void audit_log_encode(const struct audit_log *o, uint64_t wall_ms, struct buf *out);
 /* Decodes audit records up to the first damaged one, and adds what the set lacks. Calls `news`,
  * which may be NULL, for each change. */
-void orders_merge(struct orders *o, struct cursor *in, uint64_t wall_ms, orders_news_fn *news,
+void audit_log_merge(struct audit_log *o, struct cursor *in, uint64_t wall_ms, audit_log_change_fn *news,
                   void *arg);
 
 #endif

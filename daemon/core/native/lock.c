@@ -130,14 +130,14 @@ void lock_put_since(struct jw *j, const struct lock_history *history, const stru
 }
 
 static void put_fields(struct jw *j, const struct node *node, const struct blob *name,
-                       const struct state_kv *holder, bool is_order)
+                       const struct state_kv *holder, bool is_for_candidate)
 {
     jw_bytes(j, "name", name->data, name->size);
     if (holder->lease) {
         struct lock_marks marks =
             lock_marks_of(node_state(node), cursor_over(name->data, name->size), holder->lease);
 
-        marks.is_stopping = is_order ? marks.is_asked : marks.is_stopping;
+        marks.is_stopping = is_for_candidate ? marks.is_asked : marks.is_stopping;
         jw_bytes(j, "value", holder->value, holder->value_size);
         native_report_lease_id(j, "lease", holder->lease);
         jw_u64(j, "fence", holder->create_revision);
@@ -157,7 +157,7 @@ void lock_put_fields(struct jw *j, const struct node *node, const struct blob *n
     put_fields(j, node, name, holder, false);
 }
 
-void lock_put_orders(struct jw *j, const struct node *node, const struct blob *name,
+void lock_put_fields_for_candidate(struct jw *j, const struct node *node, const struct blob *name,
                      const struct state_kv *holder)
 {
     put_fields(j, node, name, holder, true);

@@ -56,7 +56,7 @@ void lock_put_fields(struct jw *j, const struct node *node, const struct blob *n
                      const struct state_kv *holder);
 /* Like lock_put_fields(), for the answer to a candidate. A candidate takes `stopping` as a command,
  * so that field is set only if the holder is asked to step down. */
-void lock_put_orders(struct jw *j, const struct node *node, const struct blob *name,
+void lock_put_fields_for_candidate(struct jw *j, const struct node *node, const struct blob *name,
                      const struct state_kv *holder);
 void lock_report(struct buf *out, const struct node *node, const struct blob *name,
                  const struct state_kv *holder);

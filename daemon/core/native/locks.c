@@ -268,7 +268,7 @@ static void reply_standing(struct call *call)
     }
     const struct state_kv holder = holder_of(call);
     struct jw json = jw_open(call_text(call));
-    lock_put_orders(&json, call->calls->config.node, native_request(call)->key, &holder);
+    lock_put_fields_for_candidate(&json, call->calls->config.node, native_request(call)->key, &holder);
     raft_view_get(node_raft(call->calls->config.node), &view);
     jw_bool(&json, "holds", holder.lease == call->lease);
     jw_u64(&json, "lease_remaining_ms", call->time.ttl_s * 1000);

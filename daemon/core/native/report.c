@@ -212,7 +212,7 @@ static int list_past(const struct state *state, const struct admin_request *r, s
     const struct span all =
         span_of_prefix(r->key ? r->key->data : NULL, r->key ? (uint16_t)r->key->size : 0, end);
     const bool is_later =
-        r->from && span_order(r->from->data, r->from->size, all.key, all.key_size) > 0;
+        r->from && key_compare(r->from->data, r->from->size, all.key, all.key_size) > 0;
     struct state_result result;
 
     run->left = min_u64(run->left, PAST_KEYS_MAX);

@@ -52,7 +52,7 @@ void peer_msg_done(struct peer_msg *m)
         }
         if (m->progress) {
             problems_done(&m->progress->problems);
-            blob_unref(m->progress->orders);
+            blob_unref(m->progress->audit_records);
         }
         mem_free(m->progress);
         m->progress = NULL;

@@ -118,7 +118,7 @@ uint64_t kv_cost(const struct kv_item *item)
 
 static int by_key(const struct kv_item *a, const struct kv_item *b)
 {
-    return span_order(a->key, a->key_size, b->key, b->key_size);
+    return key_compare(a->key, a->key_size, b->key, b->key_size);
 }
 
 static int by_lease(const struct kv_item *a, const struct kv_item *b)
@@ -180,7 +180,7 @@ struct kv_item *kv_find(const struct kv_map *m, const void *key, size_t key_size
     struct kv_item *item = RB_ROOT(&m->tree);
 
     while (item) {
-        int order = span_order(key, key_size, item->key, item->key_size);
+        int order = key_compare(key, key_size, item->key, item->key_size);
 
         if (order == 0) {
             return item;
@@ -196,7 +196,7 @@ struct kv_item *kv_lower_bound(const struct kv_map *m, const void *key, size_t k
     struct kv_item *found = NULL;
 
     while (item) {
-        if (span_order(item->key, item->key_size, key, key_size) >= 0) {
+        if (key_compare(item->key, item->key_size, key, key_size) >= 0) {
             found = item;
             item = RB_LEFT(item, link);
         } else {
@@ -228,7 +228,7 @@ struct kv_item *kv_next_in(struct kv_item *item, const struct span *span)
 
 static bool is_below_end(const struct kv_item *item, const struct span *span)
 {
-    return span_order(item->key, item->key_size, span->key, span->key_size) < 0 ||
+    return key_compare(item->key, item->key_size, span->key, span->key_size) < 0 ||
            span_has(span, item->key, item->key_size);
 }
 
@@ -338,7 +338,7 @@ struct kv_item *kv_leased_from(const struct kv_map *m, uint64_t lease, const voi
 
     for (struct kv_item *item = RB_ROOT(&m->leased); item;) {
         bool is_below = item->lease == lease
-                            ? span_order(item->key, item->key_size, key, key_size) < 0
+                            ? key_compare(item->key, item->key_size, key, key_size) < 0
                             : item->lease < lease;
 
         found = is_below ? found : item;

@@ -24,13 +24,13 @@ static int by_creation(const struct place *left, const struct place *right)
     const struct kv_item *a = left->item, *b = right->item;
 
     return a->create_revision == b->create_revision
-               ? span_order(a->key, a->key_size, b->key, b->key_size)
+               ? key_compare(a->key, a->key_size, b->key, b->key_size)
                : TREE_ORDER(a->create_revision, b->create_revision);
 }
 
 static int by_name(const struct indexed_queue *a, const struct indexed_queue *b)
 {
-    return span_order(a->name, a->name_size, b->name, b->name_size);
+    return key_compare(a->name, a->name_size, b->name, b->name_size);
 }
 
 /* cppcheck-suppress unknownMacro */

@@ -77,7 +77,7 @@ uint32_t permit_cut(const struct span *span, struct span parts[2])
     static const uint8_t key[] = PERMIT_KEY; /* with its NUL, it is the next key */
     const uint16_t size = sizeof key - 1;
 
-    if (!span_has(span, key, size) || span_order(span->key, span->key_size, key, size) == 0) {
+    if (!span_has(span, key, size) || key_compare(span->key, span->key_size, key, size) == 0) {
         return 0;
     }
     parts[0] = (struct span){span->key, key, span->key_size, size};

@@ -33,11 +33,11 @@ static bool is_before(const struct state_op *op, const struct kv_item *a, const 
         [STATE_BY_MOD] = TREE_ORDER(a->mod_revision, b->mod_revision),
     };
     int order = op->query.sort == STATE_BY_VALUE
-                    ? span_order(kv_value(a), a->value_size, kv_value(b), b->value_size)
+                    ? key_compare(kv_value(a), a->value_size, kv_value(b), b->value_size)
                     : orders[op->query.sort];
     bool descends = op->flags & STATE_DESCENDING && (order || op->query.sort == STATE_BY_KEY);
 
-    order = order ? order : span_order(a->key, a->key_size, b->key, b->key_size);
+    order = order ? order : key_compare(a->key, a->key_size, b->key, b->key_size);
     return descends ? order > 0 : order < 0;
 }
 

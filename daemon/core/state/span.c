@@ -4,7 +4,7 @@
 
 #include "base/minmax.h"
 
-int span_order(const void *a, size_t a_size, const void *b, size_t b_size)
+int key_compare(const void *a, size_t a_size, const void *b, size_t b_size)
 {
     size_t common = min_u64(a_size, b_size);
     int order = common ? memcmp(a, b, common) : 0;
@@ -22,12 +22,12 @@ bool span_is_endless(const struct span *span)
 
 bool span_has(const struct span *span, const void *key, size_t key_size)
 {
-    int order = span_order(key, key_size, span->key, span->key_size);
+    int order = key_compare(key, key_size, span->key, span->key_size);
 
     if (span->end_size == 0 || order < 0) {
         return order == 0;
     }
-    return span_is_endless(span) || span_order(key, key_size, span->end, span->end_size) < 0;
+    return span_is_endless(span) || key_compare(key, key_size, span->end, span->end_size) < 0;
 }
 
 struct span span_of_prefix(const uint8_t *prefix, uint16_t size, uint8_t end[STATE_KEY_MAX])

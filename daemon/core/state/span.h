@@ -23,7 +23,7 @@ struct span {
 
 /* Compares two byte strings in key order, and returns a negative number, 0 or a positive number. An
  * empty string may be NULL. */
-int span_order(const void *a, size_t a_size, const void *b, size_t b_size);
+int key_compare(const void *a, size_t a_size, const void *b, size_t b_size);
 bool span_is_endless(const struct span *span);
 bool span_has(const struct span *span, const void *key, size_t key_size);
 /* Returns the span of all keys that begin with `prefix`, which may be empty. `end` is storage for

@@ -25,12 +25,12 @@ static int by_end(const struct span *a, const struct span *b)
 {
     int endless = span_is_endless(a) - span_is_endless(b);
 
-    return endless ? endless : span_order(a->end, a->end_size, b->end, b->end_size);
+    return endless ? endless : key_compare(a->end, a->end_size, b->end, b->end_size);
 }
 
 static int by_key(const struct span *a, const struct span *b)
 {
-    int order = span_order(a->key, a->key_size, b->key, b->key_size);
+    int order = key_compare(a->key, a->key_size, b->key, b->key_size);
 
     return order ? order : by_end(a, b);
 }

@@ -79,7 +79,7 @@ void state_succeed(struct state *s, struct state *old)
 static bool is_needed_by_locks(const struct kv_item *item)
 {
     return kv_is_own(item) || candidate_prefix_size(item) > 0 ||
-           span_order(item->key, item->key_size, PERMIT_KEY, sizeof PERMIT_KEY - 1) == 0;
+           key_compare(item->key, item->key_size, PERMIT_KEY, sizeof PERMIT_KEY - 1) == 0;
 }
 
 bool state_shed(struct state *s, uint32_t count)
@@ -333,7 +333,7 @@ static bool offer(const struct kv_item *item, state_kv_cb *cb, void *arg)
 void state_each(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
                 size_t from_size, state_kv_cb *cb, void *arg)
 {
-    bool later = from_size > 0 && span_order(from, from_size, prefix, prefix_size) > 0;
+    bool later = from_size > 0 && key_compare(from, from_size, prefix, prefix_size) > 0;
     struct kv_item *item = later ? kv_lower_bound(&s->map, from, from_size)
                                  : kv_lower_bound(&s->map, prefix, prefix_size);
 
@@ -404,7 +404,7 @@ struct state_lock_queue state_lock_queue(const struct state *s, const void *name
 {
     struct state_lock_queue queue;
     bool is_found = state_lock_queue_from(s, name, name_size, &queue) &&
-                    span_order(queue.first.key, queue.name_size, name, name_size) == 0;
+                    key_compare(queue.first.key, queue.name_size, name, name_size) == 0;
 
     return is_found ? queue : (struct state_lock_queue){0};
 }
@@ -574,7 +574,7 @@ static void note_newest(struct state *s, struct kv_item *item)
     s->newest.items = items;
     s->newest.count = at + 1;
     for (; at > 0 &&
-           span_order(items[at - 1]->key, items[at - 1]->key_size, item->key, item->key_size) > 0;
+           key_compare(items[at - 1]->key, items[at - 1]->key_size, item->key, item->key_size) > 0;
          at--) {
         items[at] = items[at - 1];
     }

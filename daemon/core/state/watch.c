@@ -522,7 +522,7 @@ static bool reread(struct watch *w, const struct history *old, uint64_t from, ui
         if (is_wanted(w, history_at(old, at)) &&
             (watch_read(w, &(uint64_t){UINT64_MAX}, &again) != WATCH_EVENT ||
              again.deleted != read.deleted || again.kv.mod_revision != read.kv.mod_revision ||
-             span_order(again.kv.key, again.kv.key_size, read.kv.key, read.kv.key_size) != 0)) {
+             key_compare(again.kv.key, again.kv.key_size, read.kv.key, read.kv.key_size) != 0)) {
             return false;
         }
     }

@@ -228,7 +228,7 @@ struct lock_facts lock_scan_one(const struct node *node, mono_ms now, uint64_t n
 
 static int by_name(struct cursor a, struct cursor b)
 {
-    return span_order(a.data, a.left, b.data, b.left);
+    return key_compare(a.data, a.left, b.data, b.left);
 }
 
 /* Inserts a lock into the list, which is sorted by name. Most locks arrive in that order, so few

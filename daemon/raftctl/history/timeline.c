@@ -69,39 +69,39 @@ static void put_failure(const json_t *answer, const json_t *failure, struct buf 
     service_put_cause(json_object_get(failure, "cause"), ": ", out);
 }
 
-static void put_result(const json_t *order, struct buf *out)
+static void put_result(const json_t *record, struct buf *out)
 {
-    const char *error = answer_text(order, "error");
+    const char *error = answer_text(record, "error");
 
-    if (answer_is(order, "result", "succeeded")) {
-        buf_printf(out, "succeeded in %s", length_of(order, "took_ms").text);
-    } else if (answer_is(order, "result", "failed")) {
-        buf_printf(out, "failed after %s with exit status %s%s%s", length_of(order, "took_ms").text,
-                   answer_digits(order, "status").text, error ? ", " : "", error ? error : "");
-    } else if (answer_says(order, "member_left")) {
+    if (answer_is(record, "result", "succeeded")) {
+        buf_printf(out, "succeeded in %s", length_of(record, "took_ms").text);
+    } else if (answer_is(record, "result", "failed")) {
+        buf_printf(out, "failed after %s with exit status %s%s%s", length_of(record, "took_ms").text,
+                   answer_digits(record, "status").text, error ? ", " : "", error ? error : "");
+    } else if (answer_says(record, "member_left")) {
         buf_put_str(out, "that member has left the cluster, and has reported no result");
     } else {
         buf_put_str(out, "no result is known");
     }
 }
 
-static void put_order(const json_t *answer, const json_t *order, struct buf *out)
+static void put_audit_record(const json_t *answer, const json_t *record, struct buf *out)
 {
-    const char *arguments = answer_text(order, "arguments"), *user = answer_text(order, "user");
+    const char *arguments = answer_text(record, "arguments"), *user = answer_text(record, "user");
 
-    buf_printf(out, "%s%s%s,", answer_or_dash(order, "command"), arguments ? " " : "",
+    buf_printf(out, "%s%s%s,", answer_or_dash(record, "command"), arguments ? " " : "",
                arguments ? arguments : "");
     if (user) {
         buf_printf(out, " by %s", user);
-    } else if (json_is_integer(json_object_get(order, "uid"))) {
-        buf_printf(out, " by uid %s", answer_digits(order, "uid").text);
+    } else if (json_is_integer(json_object_get(record, "uid"))) {
+        buf_printf(out, " by uid %s", answer_digits(record, "uid").text);
     }
     buf_put_str(out, " on ");
-    buf_put_str(out, answer_label_in(answer, answer_number(order, "member", 0),
-                                     answer_text(order, "member_name"))
+    buf_put_str(out, answer_label_in(answer, answer_number(record, "member", 0),
+                                     answer_text(record, "member_name"))
                          .text);
     buf_put_str(out, ": ");
-    put_result(order, out);
+    put_result(record, out);
 }
 
 static void put_change(const json_t *answer, const json_t *change, struct buf *out)
@@ -126,7 +126,7 @@ static const struct {
     const char *field, *time;
     const char *kind; /* NULL to use the row's severity */
     void (*put)(const json_t *answer, const json_t *row, struct buf *out);
-} sources[] = {{"orders", "at_ms", "order", put_order},
+} sources[] = {{"orders", "at_ms", "order", put_audit_record},
                {"changes", "at_ms", "leader", put_change},
                {"failures", "since_ms", "failure", put_failure},
                {"past_problems", "since_ms", NULL, put_problem}};

@@ -104,7 +104,7 @@ void key_list_skip_leased(struct key_list *l, const void *key, size_t key_size, 
 
 static int key_order(const struct blob *a, const struct blob *b)
 {
-    return span_order(a->data, a->size, b->data, b->size);
+    return key_compare(a->data, a->size, b->data, b->size);
 }
 
 static int by_place(const void *left, const void *right)

@@ -88,7 +88,7 @@ uint32_t drain_timeout_ms(const struct drain *d);
 json_t *drain_ask(struct drain *d, struct admin_request req, struct ctl_error *e);
 /* Sends a request to raftd and discards the answer. This and the next five functions return 0, or a
  * negative code and the error. */
-int drain_order(struct drain *d, struct admin_request req, struct ctl_error *e);
+int drain_send_command(struct drain *d, struct admin_request req, struct ctl_error *e);
 int drain_status(struct drain *d, struct cluster_view *out, struct ctl_error *e);
 /* Makes a linearizable read, so that the local raftd is up to date. This needs a quorum. */
 int drain_catch_up(struct drain *d, struct ctl_error *e);

@@ -60,7 +60,7 @@ void intent_drop(struct intent *i, struct drain *d)
     const struct admin_request req = {.command = "remove-lease", .lease = i->lease};
 
     if (req.lease) {
-        (void)drain_order(d, req, &(struct ctl_error){0});
+        (void)drain_send_command(d, req, &(struct ctl_error){0});
     }
     i->lease = 0;
 }

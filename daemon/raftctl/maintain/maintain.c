@@ -172,7 +172,7 @@ static bool confirm(struct run *r)
 static bool set_flag(struct run *r, struct admin_request req)
 {
     struct ctl_error e;
-    const int code = drain_order(&r->observed.drain, req, &e);
+    const int code = drain_send_command(&r->observed.drain, req, &e);
 
     if (code == -RD_ENO_SPACE) {
         ctl_warn("maintain", "%s: %s", req.command, e.message);
@@ -239,7 +239,7 @@ static bool take_lead(struct run *r)
     ctl_note(r->ctl, "the application does not last on the leader, so this member "
                      "takes the leadership");
     for (int i = 0; i < TRANSFER_TRIES; i++) {
-        if (observation_await_leader(&r->observed, &e) == 0 && drain_order(&r->observed.drain, req, &e) == 0) {
+        if (observation_await_leader(&r->observed, &e) == 0 && drain_send_command(&r->observed.drain, req, &e) == 0) {
             return true;
         }
     }

@@ -20,7 +20,7 @@ void commands_text_reset(struct buf *text)
 void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
 {
     s->counts.changes.answered += slot->is_change;
-    commands_order_end(s, slot, 0);
+    commands_audit_end(s, slot, 0);
     if (slot->web) {
         monitor_answer(slot->web, json->data, json->size);
     } else {
@@ -37,7 +37,7 @@ void commands_refuse(struct server *s, struct slot *slot, int code, raft_id lead
                                            : "";
 
     s->counts.changes.failed += slot->is_change;
-    commands_order_end(s, slot, code);
+    commands_audit_end(s, slot, code);
     admin_answer(slot->call, code, leader, why, facts, strlen(facts));
     commands_slot_close(s, slot);
 }
@@ -84,7 +84,7 @@ void commands_answer(struct server *s, struct node_answer *answers, uint32_t ans
 {
     for (uint32_t i = 0; i < answers_count; i++) {
         if (calls_own(answers[i].token)) {
-            commands_order_of_call(s, &answers[i]);
+            commands_audit_call(s, &answers[i]);
             calls_answer(&s->calls, &answers[i]);
         } else {
             answer_one(s, &answers[i]);

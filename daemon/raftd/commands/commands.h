@@ -52,7 +52,7 @@ struct slot {                   /* an open request that is not a call of the eng
     struct admin_call *call;  /* the client's request, if it came over the admin socket */
     struct monitor_call *web; /* the client's request, if it came over HTTP */
     struct slot_change change;
-    uint64_t order; /* the id of this request's audit record; 0 if it has none */
+    uint64_t audit_id; /* the id of this request's audit record; 0 if it has none */
     mono_ms ordered_at;
     struct link *probe;                    /* for `identify`; owned */
     const struct node_answer *node_answer; /* valid while `answer` runs, if the node was asked */
@@ -68,7 +68,7 @@ extern const struct admin_command commands_lock_state_table[]; /* lock_state.c *
 extern const struct admin_command commands_membership_table[]; /* membership.c */
 extern const struct admin_command commands_identify_table[];   /* identify.c */
 extern const struct admin_command commands_backup_table[];     /* backup.c */
-extern const struct admin_command commands_order_table[];      /* orders.c */
+extern const struct admin_command commands_audit_table[];      /* orders.c */
 
 /* slots.c: allocates a slot for an open request, and returns its token. `call` is NULL for a
  * request over HTTP. */
@@ -127,17 +127,17 @@ void commands_views_ask(struct server *s, uint32_t count);
 
 /* orders.c: creates an audit record for the request, unless it is one step of a command that is
  * already recorded. `member` is the member that the request is about, or 0. */
-void commands_order_begin(struct server *s, struct slot *slot, const struct admin_request *r,
+void commands_audit_begin(struct server *s, struct slot *slot, const struct admin_request *r,
                           raft_id member);
 /* Completes the request's audit record with the result `code`, if the request has a record. */
-void commands_order_end(struct server *s, const struct slot *slot, int code);
+void commands_audit_end(struct server *s, const struct slot *slot, int code);
 /* Creates an audit record if `a` ends a leadership transfer from the [api] port. Call it before the
  * call gets `a`. */
-void commands_order_of_call(struct server *s, const struct node_answer *a);
-void commands_order_of_swap(struct server *s, const struct node_swap *swap);
+void commands_audit_call(struct server *s, const struct node_answer *a);
+void commands_audit_swap(struct server *s, const struct node_swap *swap);
 /* Sends this node's audit records to member `to`, or to all members if `to` is 0. */
-void commands_orders_send(struct server *s, raft_id to);
-void commands_orders_receive(struct server *s, raft_id from, const struct blob *orders);
+void commands_audit_send(struct server *s, raft_id to);
+void commands_audit_receive(struct server *s, raft_id from, const struct blob *records);
 
 void commands_identify_turn(struct server *s); /* identify.c: answers the probes that have ended */
 

@@ -156,7 +156,7 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
     memcpy(c->asked.address, change->address, sizeof c->asked.address);
     (void)snprintf(c->leaving, sizeof c->leaving, "%s",
                    node_member_name(s->node, replaces ? replaces : change->id));
-    commands_order_begin(s, commands_slot_find(s, token), r, change->id);
+    commands_audit_begin(s, commands_slot_find(s, token), r, change->id);
     if (change->kind == PEER_CHANGE_TRANSFER) {
         warn_of_target(s, call, c);
     }

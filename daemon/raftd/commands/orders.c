@@ -17,7 +17,7 @@
 
 enum { LATE_MS = 2000 }; /* the log line of an older record includes its age */
 
-static void log_order(void *server, const struct order *o)
+static void log_record(void *server, const struct audit_record *o)
 {
     const uint64_t now_ms = mono_wall_ms(), then_ms = o->at_ms + o->took_ms;
     const bool has_failed = o->status != 0;
@@ -29,7 +29,7 @@ static void log_order(void *server, const struct order *o)
                              : "an order has succeeded",
                LOG_STR("command", o->command), LOG_STR("arguments", o->arguments),
                LOG_STR("user", o->user),
-               o->uid == ORDER_NO_UID ? LOG_STR("uid", NULL) : LOG_U64("uid", o->uid),
+               o->uid == AUDIT_NO_UID ? LOG_STR("uid", NULL) : LOG_U64("uid", o->uid),
                LOG_U64("member", o->member), LOG_STR("name", o->member_name),
                LOG_STR("took", o->has_ended ? human_duration_text(o->took_ms).text : NULL),
                has_failed ? LOG_U64("status", o->status) : LOG_STR("status", NULL),
@@ -41,50 +41,50 @@ static void log_order(void *server, const struct order *o)
 
 /* ---- The other members ---- */
 
-void commands_orders_send(struct server *s, raft_id to)
+void commands_audit_send(struct server *s, raft_id to)
 {
     const struct raft_membership *m = raft_membership(node_raft(s->node));
     struct buf bytes = BUF_INIT;
 
-    if (s->orders.count == 0) {
+    if (s->audit_records.count == 0) {
         return;
     }
-    orders_encode(&s->orders, mono_wall_ms(), &bytes);
-    struct peer_progress p = {.seq = PEER_NO_QUESTION, .orders = blob_copy(bytes.data, bytes.size)};
+    audit_log_encode(&s->audit_records, mono_wall_ms(), &bytes);
+    struct peer_progress p = {.seq = PEER_NO_QUESTION, .audit_records = blob_copy(bytes.data, bytes.size)};
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (!to || m->members[i].id == to) {
             net_send(s->net, m->members[i].id,
                      &(struct peer_msg){.type = PEER_PROGRESS, .progress = &p});
         }
     }
-    blob_unref(p.orders);
+    blob_unref(p.audit_records);
     buf_done(&bytes);
 }
 
 /* Merges the audit records that a member has sent. The leader forwards new ones, because the sender
  * may lack a link to another member. */
-void commands_orders_receive(struct server *s, raft_id from, const struct blob *orders)
+void commands_audit_receive(struct server *s, raft_id from, const struct blob *records)
 {
-    struct cursor in = cursor_over(orders->data, orders->size);
-    const uint64_t edits = s->orders.edits;
+    struct cursor in = cursor_over(records->data, records->size);
+    const uint64_t edits = s->audit_records.edits;
 
     if (membership_find(raft_membership(node_raft(s->node)), from)) {
-        orders_merge(&s->orders, &in, mono_wall_ms(), log_order, s);
+        audit_log_merge(&s->audit_records, &in, mono_wall_ms(), log_record, s);
     }
-    if (s->orders.edits != edits && s->seen.leader == s->config->node_id) {
-        commands_orders_send(s, 0);
+    if (s->audit_records.edits != edits && s->seen.leader == s->config->node_id) {
+        commands_audit_send(s, 0);
     }
 }
 
 /* ---- Commands on this member ---- */
 
-static void note(struct server *s, const struct order *order)
+static void note(struct server *s, const struct audit_record *record)
 {
-    const struct order *news = orders_note(&s->orders, *order);
+    const struct audit_record *news = audit_log_record(&s->audit_records, *record);
 
     if (news) {
-        log_order(s, news);
-        commands_orders_send(s, 0);
+        log_record(s, news);
+        commands_audit_send(s, 0);
     }
 }
 
@@ -99,12 +99,12 @@ static void copy_text(char *to, size_t size, const void *from, size_t from_size)
 
 /* Returns a new audit record for `command`. `who` is NULL for a client of the [api] port. `member`
  * is the member that the command names, or 0. */
-static struct order order_of(const struct server *s, const struct credentials *who,
+static struct audit_record make_record(const struct server *s, const struct credentials *who,
                              const char *command, raft_id member)
 {
-    struct order o = {.at_ms = mono_wall_ms(),
+    struct audit_record o = {.at_ms = mono_wall_ms(),
                       .member = s->config->node_id,
-                      .uid = who ? who->uid : ORDER_NO_UID,
+                      .uid = who ? who->uid : AUDIT_NO_UID,
                       .pid = who ? (uint32_t)who->pid : 0};
 
     entropy_fill(&o.id, sizeof o.id);
@@ -115,7 +115,7 @@ static struct order order_of(const struct server *s, const struct credentials *w
     return o;
 }
 
-static void set_end(struct order *o, uint64_t took_ms, int status, int code)
+static void set_end(struct audit_record *o, uint64_t took_ms, int status, int code)
 {
     o->has_ended = true;
     o->took_ms = took_ms;
@@ -123,24 +123,24 @@ static void set_end(struct order *o, uint64_t took_ms, int status, int code)
     (void)snprintf(o->error, sizeof o->error, "%s", code ? err_name(code) : "");
 }
 
-void commands_order_begin(struct server *s, struct slot *slot, const struct admin_request *r,
+void commands_audit_begin(struct server *s, struct slot *slot, const struct admin_request *r,
                           raft_id member)
 {
-    const struct order o = order_of(s, admin_call_credentials(slot->call), r->command, member);
+    const struct audit_record o = make_record(s, admin_call_credentials(slot->call), r->command, member);
 
-    if (orders_is_under_way(&s->orders, o.member, o.pid)) {
+    if (audit_log_is_under_way(&s->audit_records, o.member, o.pid)) {
         return; /* the request is a step of a recorded command */
     }
-    slot->order = o.id;
+    slot->audit_id = o.id;
     slot->ordered_at = s->now;
     note(s, &o);
 }
 
-void commands_order_end(struct server *s, const struct slot *slot, int code)
+void commands_audit_end(struct server *s, const struct slot *slot, int code)
 {
-    struct order o = {.id = slot->order};
+    struct audit_record o = {.id = slot->audit_id};
 
-    if (slot->order && orders_find(&s->orders, o.id)) {
+    if (slot->audit_id && audit_log_find(&s->audit_records, o.id)) {
         set_end(&o, s->now - slot->ordered_at, code ? err_exit_ctl(code) : 0, code);
         note(s, &o);
     }
@@ -148,12 +148,12 @@ void commands_order_end(struct server *s, const struct slot *slot, int code)
 
 /* Creates an audit record if `a` ends etcd's MoveLeader, which is the only call that changes the
  * leader or the members. */
-void commands_order_of_call(struct server *s, const struct node_answer *a)
+void commands_audit_call(struct server *s, const struct node_answer *a)
 {
     const struct call *call = calls_find(&s->calls, a->token);
 
     if (call->ask == ASK_TRANSFER && !a->more) {
-        struct order o = order_of(s, NULL, "move-leader", call->successor);
+        struct audit_record o = make_record(s, NULL, "move-leader", call->successor);
 
         (void)snprintf(o.user, sizeof o.user, "%.50s at [api]",
                        call->user ? call->user->name : "a client");
@@ -165,10 +165,10 @@ void commands_order_of_call(struct server *s, const struct node_answer *a)
 
 /* Creates an audit record for the automatic replacement of a voter. Two leaders may report the same
  * swap, so the record's id depends only on the log entry. */
-void commands_order_of_swap(struct server *s, const struct node_swap *swap)
+void commands_audit_swap(struct server *s, const struct node_swap *swap)
 {
     const struct uuid cluster = calls_cluster(&s->calls);
-    struct order o = order_of(s, NULL, "replace-voter", 0);
+    struct audit_record o = make_record(s, NULL, "replace-voter", 0);
 
     o.id = hash64(swap->index, &cluster, sizeof cluster);
     (void)snprintf(o.user, sizeof o.user, "replace_voter_after");
@@ -180,7 +180,7 @@ void commands_order_of_swap(struct server *s, const struct node_swap *swap)
 
 /* ---- `begin-order` and `end-order` ---- */
 
-static const char *check_order(const struct admin_request *r)
+static const char *check_audit_request(const struct admin_request *r)
 {
     return r->run.id && r->text[0] && r->run.status <= UINT8_MAX && r->reason <= INT32_MAX
                ? NULL
@@ -190,9 +190,9 @@ static const char *check_order(const struct admin_request *r)
 /* Handles `begin-order` and `end-order`. The end repeats the whole record, because raftd may have
  * been down at the beginning. Nothing is recorded for an unprivileged user, who can change nothing
  * and must not displace other records. The log has the refusal of the command itself. */
-static void run_order(void *server, struct admin_call *call, struct admin_request *r)
+static void run_audit_request(void *server, struct admin_call *call, struct admin_request *r)
 {
-    struct order o = order_of(server, admin_call_credentials(call), r->text, 0);
+    struct audit_record o = make_record(server, admin_call_credentials(call), r->text, 0);
     const uint64_t elapsed_ms = min_u64(r->run.elapsed_ms, o.at_ms);
 
     o.id = r->run.id;
@@ -211,8 +211,8 @@ static void run_order(void *server, struct admin_call *call, struct admin_reques
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
-const struct admin_command commands_order_table[] = {
-    {"begin-order", ADMIN_ASK, ADMIN_ONCE, check_order, run_order, NULL},
-    {"end-order", ADMIN_ASK, ADMIN_ONCE, check_order, run_order, NULL},
+const struct admin_command commands_audit_table[] = {
+    {"begin-order", ADMIN_ASK, ADMIN_ONCE, check_audit_request, run_audit_request, NULL},
+    {"end-order", ADMIN_ASK, ADMIN_ONCE, check_audit_request, run_audit_request, NULL},
     {0},
 };

@@ -259,7 +259,7 @@ struct server {
     struct leader_history leaders;
     struct past_problems past;
     struct past_problems failures; /* failures of services, which have no duration */
-    struct orders orders;
+    struct audit_log audit_records;
     struct server_lock_history lock_history;
     struct server_cache_file cache_files[CACHE_FILE_KINDS];
     struct address_book book;

@@ -258,7 +258,7 @@ static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listin
         if (done < l->troubled.count) {
             const struct cursor name = l->troubled.locks[done]->name;
 
-            done += span_order(name.data, name.left, line.first.key, line.name_size) == 0;
+            done += key_compare(name.data, name.left, line.first.key, line.name_size) == 0;
         }
         memcpy(after, line.first.key, line.name_size);
         after[line.name_size] = 0; /* the lowest name after it */

@@ -94,7 +94,7 @@ static void put_history(const struct server *s, bool is_privileged, struct buf *
     report_history(out, &s->leaders, &members, mono_wall_ms());
     show_past_problems(s, is_privileged, PAST_PROBLEMS_MAX, out);
     show_failures(s, is_privileged, out);
-    show_orders(s, is_privileged, out);
+    show_audit_records(s, is_privileged, out);
 }
 
 void show_history(void *server, struct buf *out)

@@ -113,7 +113,7 @@ void show_failures(const struct server *s, bool is_privileged, struct buf *out)
     jw_object_end(&j);
 }
 
-static void put_order(struct jw *j, const struct server *s, const struct order *o, bool is_privileged)
+static void put_audit_record(struct jw *j, const struct server *s, const struct audit_record *o, bool is_privileged)
 {
     const bool is_hidden = o->names_lock && !is_privileged && !s->config->http_show_locks;
 
@@ -125,7 +125,7 @@ static void put_order(struct jw *j, const struct server *s, const struct order *
     jw_str_or_null(j, "member_name", o->member_name);
     jw_bool(j, "member_left", !membership_find(raft_membership(node_raft(s->node)), o->member));
     jw_str_or_null(j, "user", is_privileged ? o->user : NULL);
-    jw_u64_or_null(j, "uid", is_privileged && o->uid != ORDER_NO_UID, o->uid);
+    jw_u64_or_null(j, "uid", is_privileged && o->uid != AUDIT_NO_UID, o->uid);
     jw_str(j, "result", !o->has_ended ? NULL : o->status ? "failed" : "succeeded");
     jw_u64_or_null(j, "status", o->has_ended, o->status);
     jw_str_or_null(j, "error", o->error);
@@ -133,13 +133,13 @@ static void put_order(struct jw *j, const struct server *s, const struct order *
     jw_object_end(j);
 }
 
-void show_orders(const struct server *s, bool is_privileged, struct buf *out)
+void show_audit_records(const struct server *s, bool is_privileged, struct buf *out)
 {
     struct jw j = jw_reopen(out);
 
     jw_array(&j, "orders");
-    for (uint32_t i = 0; i < s->orders.count; i++) {
-        put_order(&j, s, &s->orders.items[i], is_privileged);
+    for (uint32_t i = 0; i < s->audit_records.count; i++) {
+        put_audit_record(&j, s, &s->audit_records.items[i], is_privileged);
     }
     jw_array_end(&j);
     jw_object_end(&j);

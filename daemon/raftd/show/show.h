@@ -74,7 +74,7 @@ void show_past_turn(struct server *s);
  * services, and the audit records. `most` limits the number of ended problems of each rank. */
 void show_past_problems(const struct server *s, bool is_privileged, uint32_t most, struct buf *out);
 void show_failures(const struct server *s, bool is_privileged, struct buf *out);
-void show_orders(const struct server *s, bool is_privileged, struct buf *out);
+void show_audit_records(const struct server *s, bool is_privileged, struct buf *out);
 
 /* Logs the locks whose holder has changed. Call it after each turn of the loop. */
 void show_lock_log_lines(struct server *s);

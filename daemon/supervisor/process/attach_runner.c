@@ -15,18 +15,18 @@
 struct attach_runner {
     char *command;
     sigset_t mask;
-    struct attach_runner_order order; /* the most recent command */
+    struct attach_runner_command request; /* the most recent command */
     bool is_dismissed;
     struct family family;
 };
 
 /* Reads all pending commands from raftctl, and keeps the newest. Blocks for the first one unless
  * `flags` has MSG_DONTWAIT. */
-static void read_orders(struct attach_runner *c, int flags)
+static void read_commands(struct attach_runner *c, int flags)
 {
     ssize_t n;
 
-    while ((n = recv(SUBPROCESS_SOCKET, &c->order, sizeof c->order, flags)) > 0) {
+    while ((n = recv(SUBPROCESS_SOCKET, &c->request, sizeof c->request, flags)) > 0) {
         flags = MSG_DONTWAIT;
     }
     c->is_dismissed = n == 0 || (errno != EAGAIN && errno != EINTR);
@@ -45,23 +45,23 @@ static void announce(void)
  * cancels the script. */
 static void run_script(struct attach_runner *c, struct runner *script)
 {
-    const uint64_t number = c->order.number;
-    const char *word = c->order.call == ATTACH_MOVE ? "move" : "where";
+    const uint64_t number = c->request.number;
+    const char *word = c->request.call == ATTACH_MOVE ? "move" : "where";
     const struct runner_task task = {
         .argv = (const char *[]){"/bin/sh", "-c", c->command, "attach", word, NULL},
         .output = RUNNER_TWO_PIPES,
         .blocked = c->mask,
         .announce = announce,
-        .start_by = max_u64(c->order.claim_until, 1), /* 0 would mean no limit */
-        .limit_ms = max_u64(c->order.limit_ms, 1),
+        .start_by = max_u64(c->request.claim_until, 1), /* 0 would mean no limit */
+        .limit_ms = max_u64(c->request.limit_ms, 1),
         .family = &c->family};
-    struct pollfd orders = {.fd = SUBPROCESS_SOCKET, .events = POLLIN};
+    struct pollfd commands = {.fd = SUBPROCESS_SOCKET, .events = POLLIN};
 
     runner_start(script, &task);
-    while (!c->is_dismissed && c->order.number == number && !runner_step(script) &&
-           mono_now_ms() < c->order.claim_until) {
-        runner_wait(script, &orders, 1, c->order.claim_until);
-        read_orders(c, MSG_DONTWAIT);
+    while (!c->is_dismissed && c->request.number == number && !runner_step(script) &&
+           mono_now_ms() < c->request.claim_until) {
+        runner_wait(script, &commands, 1, c->request.claim_until);
+        read_commands(c, MSG_DONTWAIT);
     }
     runner_finish(script);
 }
@@ -88,13 +88,13 @@ static void take_answer(const struct runner *script, enum attach_answer *answer,
 
 static void carry_out(struct attach_runner *c)
 {
-    const enum attach_call call = c->order.call;
-    struct attach_runner_report report = {.number = c->order.number};
+    const enum attach_call call = c->request.call;
+    struct attach_runner_report report = {.number = c->request.number};
     struct buf why = BUF_INIT;
     struct runner script;
 
     run_script(c, &script);
-    if (!script.has_ended && mono_now_ms() >= c->order.claim_until) {
+    if (!script.has_ended && mono_now_ms() >= c->request.claim_until) {
         buf_put_str(&why, "the lock was not renewed in time");
     } else if (script.end.status) {
         runner_describe(&script, &why);
@@ -119,10 +119,10 @@ void attach_runner_run(void *task)
         return;
     }
     for (uint64_t done = 0; !c.is_dismissed;) {
-        if (c.order.number == done) {
-            read_orders(&c, 0);
+        if (c.request.number == done) {
+            read_commands(&c, 0);
         } else {
-            done = c.order.number;
+            done = c.request.number;
             carry_out(&c);
         }
     }

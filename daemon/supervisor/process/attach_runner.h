@@ -15,7 +15,7 @@ struct attach_runner_task { /* all borrowed */
     const char *command; /* for the shell, which gets `where` or `move` as $1 */
 };
 
-struct attach_runner_order {
+struct attach_runner_command {
     uint64_t number; /* a new number kills the running call; the same one only renews the claim */
     enum attach_call call;
     uint64_t limit_ms;

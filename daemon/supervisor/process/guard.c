@@ -29,10 +29,10 @@ enum { POLL_MS_MAX = 250, SETTLE_MS = 200 };
 
 #define GUARDIAN_NAME "exec-guard"
 
-enum order_kind { ORDER_RENEW, ORDER_STOP, ORDER_SIGNAL, ORDER_GRACE };
+enum guard_command_kind { GUARD_COMMAND_RENEW, GUARD_COMMAND_STOP, GUARD_COMMAND_SIGNAL, GUARD_COMMAND_GRACE };
 
-struct order {
-    enum order_kind kind;
+struct guard_command {
+    enum guard_command_kind kind;
     int number;
     bool to_group;
     struct guard_times times;
@@ -41,29 +41,29 @@ struct order {
 
 /* ---- raftctl's side ---- */
 
-static void send_order(const struct guard *g, const struct order *o)
+static void send_command(const struct guard *g, const struct guard_command *o)
 {
     (void)send(g->fd, o, sizeof *o, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 void guard_renew(const struct guard *g, const struct guard_times *times)
 {
-    send_order(g, &(struct order){.kind = ORDER_RENEW, .times = *times});
+    send_command(g, &(struct guard_command){.kind = GUARD_COMMAND_RENEW, .times = *times});
 }
 
 void guard_set_grace(const struct guard *g, uint64_t grace_ms)
 {
-    send_order(g, &(struct order){.kind = ORDER_GRACE, .grace_ms = grace_ms});
+    send_command(g, &(struct guard_command){.kind = GUARD_COMMAND_GRACE, .grace_ms = grace_ms});
 }
 
 void guard_stop(const struct guard *g)
 {
-    send_order(g, &(struct order){.kind = ORDER_STOP});
+    send_command(g, &(struct guard_command){.kind = GUARD_COMMAND_STOP});
 }
 
 void guard_signal(const struct guard *g, int number, bool to_group)
 {
-    send_order(g, &(struct order){.kind = ORDER_SIGNAL, .number = number, .to_group = to_group});
+    send_command(g, &(struct guard_command){.kind = GUARD_COMMAND_SIGNAL, .number = number, .to_group = to_group});
 }
 
 int guard_next(const struct guard *g, struct guard_report *out)
@@ -94,7 +94,7 @@ void guard_end(struct guard *g)
 /* ---- The guardian ---- */
 
 struct guardian {
-    int orders;   /* the socket to raftctl */
+    int socket;   /* the socket to raftctl */
     int timer;    /* a timerfd */
     int children; /* a signalfd for SIGCHLD */
     int fuse[2];  /* see lay_fuse(); zeros if there is none */
@@ -121,7 +121,7 @@ struct guardian {
 
 static void send_report(const struct guardian *g, const struct guard_report *r)
 {
-    (void)send(g->orders, r, sizeof *r, MSG_NOSIGNAL | MSG_DONTWAIT);
+    (void)send(g->socket, r, sizeof *r, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 static void report(const struct guardian *g, enum guard_news news, int value)
@@ -216,7 +216,7 @@ static void signal_group(struct guardian *g, pid_t group, int number)
  * process group. A signal to that group does not reach the guardian. So if the guardian has it,
  * too, it was sent to a list of processes, as by kill $(pidof raftctl), and the program lacks
  * it. */
-static void pass_on(struct guardian *g, const struct order *o)
+static void pass_on(struct guardian *g, const struct guard_command *o)
 {
     const struct relay_rule *rule = relay_rule(o->number);
     pid_t group = getpgid(g->leader);
@@ -245,22 +245,22 @@ static bool interrupt_wait(struct guardian *g, int number)
     return true;
 }
 
-static void take_order(struct guardian *g, const struct order *o, uint64_t now)
+static void handle_command(struct guardian *g, const struct guard_command *o, uint64_t now)
 {
     switch (o->kind) {
-    case ORDER_RENEW:
+    case GUARD_COMMAND_RENEW:
         g->times = o->times;
         set_watchdog(g);
         break;
-    case ORDER_STOP:
+    case GUARD_COMMAND_STOP:
         if (!g->stopped_at) {
             terminate(g, now);
         }
         break;
-    case ORDER_GRACE:
+    case GUARD_COMMAND_GRACE:
         g->grace_ms = o->grace_ms;
         break;
-    case ORDER_SIGNAL:
+    case GUARD_COMMAND_SIGNAL:
         if (!interrupt_wait(g, o->number)) {
             pass_on(g, o);
         }
@@ -268,14 +268,14 @@ static void take_order(struct guardian *g, const struct order *o, uint64_t now)
     }
 }
 
-static void take_orders(struct guardian *g, uint64_t now)
+static void handle_commands(struct guardian *g, uint64_t now)
 {
-    struct order o;
+    struct guard_command o;
 
     while (!g->alone) {
-        ssize_t n = recv(g->orders, &o, sizeof o, MSG_DONTWAIT);
+        ssize_t n = recv(g->socket, &o, sizeof o, MSG_DONTWAIT);
         if (n == (ssize_t)sizeof o) {
-            take_order(g, &o, now);
+            handle_command(g, &o, now);
         } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
             g->alone = true;
         } else if (errno == EAGAIN) {
@@ -314,7 +314,7 @@ static bool awaits_descendants(struct guardian *g, uint64_t now)
         return false;
     }
     const struct family_names names = family_names(&g->family, getsid(g->leader), g->leader);
-    (void)ioctl(g->orders, TIOCOUTQ, &unread);
+    (void)ioctl(g->socket, TIOCOUTQ, &unread);
     if (names.text[0] && now >= g->ended_at + SETTLE_MS && !unread &&
         strcmp(names.text, g->awaited.text) != 0) {
         g->awaited = names;
@@ -359,7 +359,7 @@ static void sleep_until(struct guardian *g, uint64_t at)
     const struct itimerspec t = once_at(at);
     struct pollfd p[] = {{.fd = g->timer, .events = POLLIN},
                          {.fd = g->children, .events = POLLIN},
-                         {.fd = g->alone ? -1 : g->orders, .events = POLLIN}};
+                         {.fd = g->alone ? -1 : g->socket, .events = POLLIN}};
     struct signalfd_siginfo ignored;
 
     (void)timerfd_settime(g->timer, TFD_TIMER_ABSTIME, &t, NULL);
@@ -407,7 +407,7 @@ static void settle_down(struct guardian *g, pid_t parent)
  * pipes see the end of its output. */
 static void close_others(const struct guardian *g)
 {
-    const int own[] = {g->orders, g->timer, g->children, g->family.fd, g->fuse[0], g->fuse[1]};
+    const int own[] = {g->socket, g->timer, g->children, g->family.fd, g->fuse[0], g->fuse[1]};
     const size_t count = sizeof own / sizeof own[0];
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     int fd = STDIN_FILENO, last = 0;
@@ -486,16 +486,16 @@ static void start_command(struct guardian *g, const struct spawn *command)
     close_others(g);
 }
 
-static void guard_command(struct guardian *g, const struct spawn *command)
+static void guard_program(struct guardian *g, const struct spawn *command)
 {
     if (!pin_memory()) {
         start_watchdog(g);
     }
     start_command(g, command);
-    take_orders(g, mono_now_ms());
+    handle_commands(g, mono_now_ms());
     while (act(g, mono_now_ms())) {
         sleep_until(g, next_due(g));
-        take_orders(g, mono_now_ms());
+        handle_commands(g, mono_now_ms());
     }
     end_watchdog(g);
     report(g, GUARD_GONE, g->status);
@@ -505,7 +505,7 @@ static void guard_others(struct guardian *g, const struct spawn *command)
 {
     (void)pin_memory();
     for (;; sleep_until(g, next_due(g))) {
-        take_orders(g, mono_now_ms());
+        handle_commands(g, mono_now_ms());
         g->killing |= mono_now_ms() >= kill_due(g);
         if (g->killing && !command->enforce(command->arg) && g->alone) {
             return;
@@ -516,11 +516,11 @@ static void guard_others(struct guardian *g, const struct spawn *command)
 /* Blocks until raftctl has ended, and discards its commands. */
 static void outlive_raftctl(const struct guardian *g)
 {
-    struct order o;
+    struct guard_command o;
     ssize_t n;
 
     do {
-        n = recv(g->orders, &o, sizeof o, 0);
+        n = recv(g->socket, &o, sizeof o, 0);
     } while (n > 0 || (n < 0 && errno == EINTR));
 }
 
@@ -528,7 +528,7 @@ static void outlive_raftctl(const struct guardian *g)
 {
     settle_down(g, parent);
     if (command->argv && !g->alone) {
-        guard_command(g, command);
+        guard_program(g, command);
     } else {
         become_guardian(g, command);
         close_others(g);
@@ -557,7 +557,7 @@ int guard_start(const struct spawn *command, const struct guard_times *times, ui
     pid_t pid = relay_fork(&gate);
     if (pid == 0) {
         (void)close(ends[0]);
-        g.orders = ends[1];
+        g.socket = ends[1];
         g.times = *times;
         g.grace_ms = grace_ms;
         g.raftctls_nice = own_nice;

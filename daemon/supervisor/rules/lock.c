@@ -120,7 +120,7 @@ static enum deadline_verdict take_lease(const struct step *x)
 
 static enum deadline_verdict take_entry(const struct step *x)
 {
-    standing_take_orders(x);
+    standing_record_drain_and_pause(x);
     x->t->entered = x->s->is_drained ? 0 : x->in->answer.revision;
     x->t->fit_since = x->now;
     deadline_skip_answer(&x->t->deadline);
@@ -137,7 +137,7 @@ static mono_ms next_note_at(const struct step *x)
 static enum deadline_verdict take_note(const struct step *x)
 {
     if (!x->in->trouble.code) {
-        standing_take_orders(x);
+        standing_record_drain_and_pause(x);
     }
     x->t->deadline.open = false;
     deadline_ask_by(&x->t->deadline, next_note_at(x));

@@ -13,7 +13,7 @@ enum {
     LAST_RESORT_MS = 250, /* time between two requests of a host that would give way */
 };
 
-void standing_take_orders(const struct step *x)
+void standing_record_drain_and_pause(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
 
@@ -231,7 +231,7 @@ void standing_take_answer(const struct step *x)
     const struct answer *a = &x->in->answer;
     struct tenure *t = x->t;
 
-    standing_take_orders(x);
+    standing_record_drain_and_pause(x);
     if (!a->is_outdone) {
         t->outdone_at = 0;
     } else if (!t->outdone_at || !t->started) {

@@ -6,7 +6,7 @@
 #include "supervisor/rules/step.h"
 
 /* Records from raftd's answer whether this member is drained and whether the lock is paused. */
-void standing_take_orders(const struct step *x);
+void standing_record_drain_and_pause(const struct step *x);
 /* also true if paused on no member */
 bool standing_is_paused_elsewhere(const struct supervisor *s);
 const char *standing_why_drained(const struct supervisor *s);

@@ -319,7 +319,7 @@ static void dispatch_event(struct unit_manager *s, const struct unit_event *even
 
 /* ---- Events. The timer comes last ---- */
 
-static bool next_order(struct unit_manager *s, struct unit_event *out)
+static bool next_command(struct unit_manager *s, struct unit_event *out)
 {
     const uint64_t number = s->task.last.number;
     const bool was_paused = s->task.last.is_paused;
@@ -331,7 +331,7 @@ static bool next_order(struct unit_manager *s, struct unit_event *out)
     s->has_ended |= s->socket >= 0 && (n == 0 || (n < 0 && errno != EAGAIN));
     *out = (struct unit_event){.type =
                                      s->task.last.number == number ? UNIT_EVENT_PAUSED : UNIT_EVENT_COMMAND,
-                                 .order = s->task.last.order,
+                                 .command = s->task.last.command,
                                  .is_paused = s->task.last.is_paused};
     return n > 0 && (s->task.last.number != number || s->task.last.is_paused != was_paused);
 }
@@ -368,7 +368,7 @@ static struct unit_event next_event(struct unit_manager *s)
     if (systemctl_has_ended(&s->action)) {
         return end_of(s, &s->action);
     }
-    if (next_order(s, &event)) {
+    if (next_command(s, &event)) {
         return event;
     }
     if (unit_machine_is_gate_open(&s->machine) && gate_is_sealed(s->dir)) {
@@ -449,13 +449,13 @@ static struct unit_manager *new_manager(const struct unit_manager_task *task, in
 void unit_manager_run(void *arg)
 {
     const struct unit_manager_task *task = arg;
-    const enum unit_machine_command order = task->last.order;
+    const enum unit_machine_command command = task->last.command;
     struct unit_manager *s =
-        new_manager(task, SUBPROCESS_SOCKET, order != UNIT_COMMAND_WAIT || gate_kill(task->dir.text));
+        new_manager(task, SUBPROCESS_SOCKET, command != UNIT_COMMAND_WAIT || gate_kill(task->dir.text));
 
     spawn_rename(task->how, "exec-units");
-    if (order != UNIT_COMMAND_WAIT) {
-        dispatch_event(s, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .order = order});
+    if (command != UNIT_COMMAND_WAIT) {
+        dispatch_event(s, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .command = command});
     }
     while (!s->has_ended) {
         take_turn(s);

@@ -11,8 +11,8 @@
 #include "supervisor/units/gate.h"
 #include "supervisor/units/reset.h"
 
-struct unit_manager_order {
-    enum unit_machine_command order;
+struct unit_manager_command {
+    enum unit_machine_command command;
     /* echoed in the reports. If it is unchanged, only the next two fields are new */
     uint64_t number;
     struct unit_machine_settings settings;
@@ -26,7 +26,7 @@ struct unit_manager_task { /* all borrowed. The strings must not point into the 
     struct gate_path dir; /* the runtime directory (gate.h) */
     struct reset reset;
     struct unit_machine_settings settings;
-    struct unit_manager_order last;
+    struct unit_manager_command last;
     void (*warn)(void *arg, const char *text); /* if NULL, warnings go to stderr */
     void *arg;
 };

@@ -25,9 +25,9 @@ static void remember(struct units *u, enum unit_report_type news, const char *wh
     (void)snprintf(u->last.why, sizeof u->last.why, "%s", why);
 }
 
-static enum unit_machine_command last_order(const struct units *u)
+static enum unit_machine_command last_command(const struct units *u)
 {
-    return u->task.last.order;
+    return u->task.last.command;
 }
 
 /* Receives the unit manager's next report on the last command, and starts the manager if needed.
@@ -45,7 +45,7 @@ static int next_report(struct units *u, struct resource_context *c, struct unit_
         struct unit_manager_task task = u->task;
 
         task.how = &c->how;
-        task.last.order = last_order(u) == UNIT_COMMAND_START ? UNIT_COMMAND_KILL : last_order(u);
+        task.last.command = last_command(u) == UNIT_COMMAND_START ? UNIT_COMMAND_KILL : last_command(u);
         u->manager_at = ctl_deadline(AGAIN_MS);
         (void)subprocess_start(&u->manager, unit_manager_run, &task);
     }
@@ -64,7 +64,7 @@ static int next_report(struct units *u, struct resource_context *c, struct unit_
     return code;
 }
 
-static void send_order(struct units *u)
+static void send_last_command(struct units *u)
 {
     u->task.last.settings = u->task.settings;
     if (u->manager.pid) {
@@ -73,11 +73,11 @@ static void send_order(struct units *u)
     }
 }
 
-static void give_order(struct units *u, enum unit_machine_command order)
+static void send_command(struct units *u, enum unit_machine_command command)
 {
-    u->task.last.order = order;
+    u->task.last.command = command;
     u->task.last.number++;
-    send_order(u);
+    send_last_command(u);
 }
 
 static struct fitness evaluate_fitness(struct resource *r, struct resource_context *c)
@@ -165,7 +165,7 @@ static void start(struct resource *r, struct resource_context *c)
         fail(r, "cannot guard the units: ", err_text(code));
     } else {
         healing_arm(u->task.reset.healing);
-        give_order(u, UNIT_COMMAND_START);
+        send_command(u, UNIT_COMMAND_START);
     }
 }
 
@@ -175,7 +175,7 @@ static void follow_pause(struct resource *r, struct resource_context *c)
 
     u->task.last.is_paused = c->supervisor->tenure.is_paused;
     c->units_resume = !u->task.last.is_paused;
-    send_order(u);
+    send_last_command(u);
 }
 
 static void take_news(struct units *u, struct resource_context *c,
@@ -208,7 +208,7 @@ static void take_news_of_stop(struct units *u, const struct unit_report *report)
         u->stuck_at = report->news == UNIT_REPORT_STUCK ? 0 : u->stuck_at;
     } else if (report->news == UNIT_REPORT_DOWN) {
         guard_end(&u->guard);
-        u->task.last.order = UNIT_COMMAND_WAIT;
+        u->task.last.command = UNIT_COMMAND_WAIT;
         remember(u, UNIT_REPORT_UNFIT, "");
         resource_report(&u->resource, EVENT_DOWN)->was_killed = mono_now_ms() >= u->kill_at;
     }
@@ -224,9 +224,9 @@ static void check_guardian(struct units *u, const struct resource_context *c)
     if (is_dead) {
         guard_end(&u->guard);
     }
-    if (last_order(u) != UNIT_COMMAND_KILL && (is_dead || mono_now_ms() >= times_of(c).kill_at)) {
+    if (last_command(u) != UNIT_COMMAND_KILL && (is_dead || mono_now_ms() >= times_of(c).kill_at)) {
         (void)gate_kill(u->task.dir.text);
-        give_order(u, UNIT_COMMAND_KILL);
+        send_command(u, UNIT_COMMAND_KILL);
         fail(&u->resource, UNIT_WHY_KILLED, is_dead ? "their guardian has died" : UNIT_WHY_TOO_LATE);
     }
 }
@@ -258,9 +258,9 @@ static void turn(struct resource *r, struct resource_context *c)
     int code = 0;
 
     check_guardian(u, c);
-    while (!r->has_report && (is_stopped || last_order(u) == UNIT_COMMAND_START) &&
+    while (!r->has_report && (is_stopped || last_command(u) == UNIT_COMMAND_START) &&
            (code = next_report(u, c, &report)) > 0) {
-        if (last_order(u) == UNIT_COMMAND_START) {
+        if (last_command(u) == UNIT_COMMAND_START) {
             take_news(u, c, &report);
         } else {
             take_news_of_stop(u, &report);
@@ -273,7 +273,7 @@ static void turn(struct resource *r, struct resource_context *c)
     }
     r->fds[1] = u->guard.pid ? u->guard.fd : -1;
     r->due = mono_earlier(u->stuck_at, u->manager.pid ? UINT64_MAX : u->manager_at);
-    r->due = mono_earlier(r->due, last_order(u) == UNIT_COMMAND_KILL ? UINT64_MAX : times_of(c).kill_at);
+    r->due = mono_earlier(r->due, last_command(u) == UNIT_COMMAND_KILL ? UINT64_MAX : times_of(c).kill_at);
 }
 
 static void stop(struct resource *r, struct resource_context *c)
@@ -293,8 +293,8 @@ static void stop(struct resource *r, struct resource_context *c)
         guard_set_grace(&u->guard, u->task.settings.grace_ms);
         guard_stop(&u->guard);
     }
-    if (last_order(u) != UNIT_COMMAND_KILL) {
-        give_order(u, u->guard.pid ? UNIT_COMMAND_STOP : UNIT_COMMAND_KILL);
+    if (last_command(u) != UNIT_COMMAND_KILL) {
+        send_command(u, u->guard.pid ? UNIT_COMMAND_STOP : UNIT_COMMAND_KILL);
     }
 }
 
@@ -320,7 +320,7 @@ static void reload(struct resource *r, struct resource_context *c)
     u->task.settings = settings_of(c->inv, c->supervisor->settings.grace_ms);
     u->task.reset.healing->after_ms = options_number(c->inv, OPT_RESET_AFTER, 0);
     u->stuck_at = c->supervisor->tenure.stuck[0] ? 0 : u->stuck_at;
-    send_order(u);
+    send_last_command(u);
 }
 
 static void count_warning(void *inv, const char *text)

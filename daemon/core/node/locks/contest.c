@@ -175,7 +175,7 @@ static int first_candidate(const struct lock_queue_entry *c, const struct state 
     struct state_lock_queue line;
 
     if (!state_lock_queue_from(state, c->own.bytes, name_size, &line) ||
-        span_order(line.first.key, line.name_size, c->own.bytes, name_size) != 0) {
+        key_compare(line.first.key, line.name_size, c->own.bytes, name_size) != 0) {
         return -RD_ENOT_FOUND;
     }
     *out = line.first;
@@ -247,7 +247,7 @@ int lock_queue_check(struct lock_queue_entry *c, const struct state *state)
     if (code) {
         return code;
     }
-    if (span_order(ahead.key, ahead.key_size, own.key, own.key_size) == 0) {
+    if (key_compare(ahead.key, ahead.key_size, own.key, own.key_size) == 0) {
         return LOCK_QUEUE_HOLDS;
     }
     c->ahead.fence = ahead.create_revision;

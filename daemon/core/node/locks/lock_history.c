@@ -18,7 +18,7 @@ enum { FLOOR_MS = 60 * 1000 };
 
 static int by_name(const struct lock_record *a, const struct lock_record *b)
 {
-    return span_order(a->name, a->name_size, b->name, b->name_size);
+    return key_compare(a->name, a->name_size, b->name, b->name_size);
 }
 
 static void log_free(struct lock_log *log)
@@ -53,7 +53,7 @@ static struct lock_record *find(const struct lock_history *h, const void *name, 
     struct lock_record *r = RB_ROOT(&h->records);
 
     while (r) {
-        int order = span_order(name, name_size, r->name, r->name_size);
+        int order = key_compare(name, name_size, r->name, r->name_size);
 
         if (order == 0) {
             break;
@@ -519,7 +519,7 @@ static void continue_search(struct lock_history *h, const struct event *e)
 static bool awaits_search(const struct lock_history *h, struct cursor name)
 {
     if (!h->search.is_on ||
-        span_order(name.data, name.left, h->search.from, h->search.from_size) < 0) {
+        key_compare(name.data, name.left, h->search.from, h->search.from_size) < 0) {
         return false;
     }
     const struct lock_record *r = find(h, name.data, name.left);

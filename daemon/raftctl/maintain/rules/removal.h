@@ -24,7 +24,7 @@ enum removal_phase {
     REMOVAL_STAYING,    /* the locks cannot be moved */
     REMOVAL_RECHECKING, /* a maintenance may have begun meanwhile */
     REMOVAL_SPARING,    /* tests the quorum before a leader hands over */
-    REMOVAL_ORDERING,
+    REMOVAL_CHANGING,
     REMOVAL_PHASES,
 };
 
@@ -38,7 +38,7 @@ enum removal_act {
     REMOVAL_PROBE,       /* write the lease or the flag of the drain, and poll */
     REMOVAL_MOVE,        /* poll, drain the member, and ask its holders to step down */
     REMOVAL_UNDRAIN,     /* remove the drain's lease */
-    REMOVAL_ORDER,       /* request the membership change from the leader */
+    REMOVAL_REQUEST_CHANGE,       /* request the membership change from the leader */
     REMOVAL_CLEAR_QUEUES, /* take the removed member's candidates out of the lock queues */
     /* Actions that end the command */
     REMOVAL_REFUSE_NEWCOMER,

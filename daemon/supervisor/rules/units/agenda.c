@@ -31,16 +31,16 @@ void unit_machine_configure(struct unit_machine *a, const struct unit_machine_se
 
 /* Handles a command from raftctl to start, stop or kill the units. If the gate has not opened since
  * the units were last proven down, a stop is confirmed at once. */
-static void on_order(const struct turn *x)
+static void on_command(const struct turn *x)
 {
-    const enum unit_machine_command order = x->in->order;
+    const enum unit_machine_command command = x->in->command;
 
-    rd_assert(order != UNIT_COMMAND_WAIT);
+    rd_assert(command != UNIT_COMMAND_WAIT);
     x->a->last = (struct unit_report){.news = UNIT_REPORT_UNFIT};
-    if (order == UNIT_COMMAND_START) {
+    if (command == UNIT_COMMAND_START) {
         hold_begin(x);
     } else if (x->t->is_open || !unit_group_is_at_rest(x->t)) {
-        stop_begin(x, order == UNIT_COMMAND_KILL ? 0 : UINT64_MAX, true);
+        stop_begin(x, command == UNIT_COMMAND_KILL ? 0 : UINT64_MAX, true);
     } else {
         turn_do(x, UNIT_ACTION_SEAL);
         turn_do(x, UNIT_ACTION_FORGET_CGROUPS);
@@ -165,7 +165,7 @@ void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_ev
                  struct unit_actions *out)
 {
     static void (*const takers[])(const struct turn *) = {
-        [UNIT_EVENT_TIMER] = on_timer,   [UNIT_EVENT_COMMAND] = on_order,     [UNIT_EVENT_POLLED] = on_polled,
+        [UNIT_EVENT_TIMER] = on_timer,   [UNIT_EVENT_COMMAND] = on_command,     [UNIT_EVENT_POLLED] = on_polled,
         [UNIT_EVENT_ACTED] = on_acted,   [UNIT_EVENT_RELOADED] = on_reloaded, [UNIT_EVENT_SEALED] = on_sealed,
         [UNIT_EVENT_PAUSED] = hold_pause};
     static void (*const works[])(const struct turn *) = {[UNIT_PHASE_STANDBY] = standby_work,

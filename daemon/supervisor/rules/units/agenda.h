@@ -94,7 +94,7 @@ enum unit_event_type {
 
 struct unit_event {
     enum unit_event_type type;
-    enum unit_machine_command order;
+    enum unit_machine_command command;
     bool is_paused;   /* the operator starts and stops the units */
     const char *text; /* borrowed */
     bool has_failed;

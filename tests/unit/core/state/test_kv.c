@@ -238,7 +238,7 @@ static bool is_in_line(const struct kv_item *item, const char *name)
     char key[32];
     int size = snprintf(key, sizeof key, "%s/%x", name, (unsigned)item->lease);
 
-    return item->lease && span_order(key, (size_t)size, item->key, item->key_size) == 0;
+    return item->lease && key_compare(key, (size_t)size, item->key, item->key_size) == 0;
 }
 
 /* False: the name has no contestant. */

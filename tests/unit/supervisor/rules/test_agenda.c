@@ -55,12 +55,12 @@ static struct unit_event event_of(const char *line, const char *text)
         const char *word;
         struct unit_event event;
     } events[] = {
-        {"start", {.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_START}},
-        {"stop", {.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_STOP}},
-        {"kill", {.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_KILL}},
+        {"start", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_START}},
+        {"stop", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_STOP}},
+        {"kill", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_KILL}},
         {"pause", {.type = UNIT_EVENT_PAUSED, .is_paused = true}},
         {"resume", {.type = UNIT_EVENT_PAUSED}},
-        {"start-paused", {.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_START, .is_paused = true}},
+        {"start-paused", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_START, .is_paused = true}},
         {"done", {.type = UNIT_EVENT_ACTED}},
         {"error", {.type = UNIT_EVENT_ACTED, .has_failed = true}},
         {"reloaded", {.type = UNIT_EVENT_RELOADED}}};
@@ -213,7 +213,7 @@ static void disturb(bool *holds)
 
     if (kind <= 3 && kind > 0 && (*holds || w.report.news == UNIT_REPORT_FIT)) {
         event.type = UNIT_EVENT_COMMAND;
-        event.order = !*holds ? UNIT_COMMAND_START : kind == 1 ? UNIT_COMMAND_KILL : UNIT_COMMAND_STOP;
+        event.command = !*holds ? UNIT_COMMAND_START : kind == 1 ? UNIT_COMMAND_KILL : UNIT_COMMAND_STOP;
         *holds = !*holds;
     } else if (kind == 4) {
         w.hangs = !w.hangs && prng_range(&prng, 0, 2);
@@ -242,7 +242,7 @@ static void check_the_end(void)
         world_set(&w, m, "-slow");
         world_set(&w, m, "-busy");
     }
-    world_tell(&w, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .order = UNIT_COMMAND_STOP});
+    world_tell(&w, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_STOP});
     world_run_until(&w, w.now + 40000);
     buf_done(&w.story);
     world_run_until(&w, w.now + 35000);

@@ -16,7 +16,7 @@
 static const char *const act_names[REMOVAL_ACTS] = {
     NAME(POLL),         NAME(CATCH_UP),        NAME(LIST),
     NAME(ADD),          NAME(CHECK_LOCKS),          NAME(PROBE),
-    NAME(MOVE),         NAME(UNDRAIN),         NAME(ORDER),
+    NAME(MOVE),         NAME(UNDRAIN),         NAME(REQUEST_CHANGE),
     NAME(CLEAR_QUEUES),  NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
     NAME(REFUSE_STUCK), NAME(REFUSE_UNMOVED),  NAME(FAIL),
     NAME(FINISH),       NAME(REFUSE_OUTAGE)};
@@ -116,7 +116,7 @@ static void run_line(const char *line, const char *text, struct buf *right)
         }
     }
     buf_printf(right, " %s%s", act_names[act], machine.waits ? " later" : "");
-    buf_put_str(right, act == REMOVAL_ORDER && removal_needs_drain(&machine) ? " if drained" : "");
+    buf_put_str(right, act == REMOVAL_REQUEST_CHANGE && removal_needs_drain(&machine) ? " if drained" : "");
     buf_put_str(right,
                 act == REMOVAL_ADD && !removal_newcomer_votes(&machine, &view) ? " a learner" : "");
 }
