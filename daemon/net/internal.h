@@ -72,7 +72,7 @@ struct trial_spec { /* what a trial connection tests */
     bool plain_too;
 };
 
-struct verdict {                 /* a refusal during a link's attempt to connect */
+struct rejection {                 /* a refusal during a link's attempt to connect */
     struct peer_refusal refusal; /* code 0: there was none */
     bool is_by_peer;
 };
@@ -102,7 +102,7 @@ struct link {
     struct resolver_request *request;
     struct resolver_answer answer; /* to the last request that has ended */
     struct dial dial;              /* CONNECTING, HELLO */
-    struct verdict verdict;        /* counts only if no other address of the name succeeds */
+    struct rejection rejection;        /* counts only if no other address of the name succeeds */
     uint64_t poked; /* the peer's last incarnation whose hello has restarted an attempt */
     bool is_urgent; /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
     uint32_t backoff_ms; /* the next wait, before jitter */

@@ -169,7 +169,7 @@ static void link_broken(struct link *l, int code)
 
 /* Ends the link or attempt after a refusal. l->why is for `status`, and `sentence` is for
  * net_ops.failed(). */
-static void link_end_refused(struct link *l, const struct verdict *v, const char *sentence)
+static void link_end_refused(struct link *l, const struct rejection *v, const char *sentence)
 {
     bool was_up = l->state == LINK_UP;
 
@@ -185,7 +185,7 @@ static void link_end_refused(struct link *l, const struct verdict *v, const char
 
 /* Handles a refusal: ends the attempt, or tries the next address if a wrong node may have answered.
  * Such a refusal says nothing about a member known to be at another address. */
-static void link_refused(struct link *l, const struct verdict *v, const char *sentence)
+static void link_refused(struct link *l, const struct rejection *v, const char *sentence)
 {
     const int code = v->refusal.code;
 
@@ -194,8 +194,8 @@ static void link_refused(struct link *l, const struct verdict *v, const char *se
         return;
     }
     l->dial.has_met_stranger |= l->dial.is_recalled;
-    if (!l->verdict.refusal.code && !dial_may_be_astray(&l->dial)) {
-        l->verdict = *v;
+    if (!l->rejection.refusal.code && !dial_may_be_astray(&l->dial)) {
+        l->rejection = *v;
     }
     link_try_next_address(l, code, sentence);
 }
@@ -210,7 +210,7 @@ static void link_refuse(struct link *l, const struct peer_hello *hello,
     link_set_why(l, "refused: %s: %s", err_name(refusal->code), refusal->why);
     (void)snprintf(sentence, sizeof sentence, "%s is refused: %s", c->peer, refusal->why);
     net_refuse(l->net, c, hello, refusal);
-    link_refused(l, &(struct verdict){.refusal = *refusal},
+    link_refused(l, &(struct rejection){.refusal = *refusal},
                  hello->id == link_peer(l) ? sentence : refusal->why);
 }
 
@@ -221,7 +221,7 @@ static void link_refused_by_peer(struct link *l, const struct peer_refusal *refu
     link_set_why(l, "refused by %s (%s): %s", l->conn->peer, err_name(refusal->code), refusal->why);
     (void)snprintf(sentence, sizeof sentence, "refused by %s: %s", l->conn->peer, refusal->why);
     l->dial.signs.is_emptied |= refusal->is_emptied;
-    link_refused(l, &(struct verdict){*refusal, true}, sentence);
+    link_refused(l, &(struct rejection){*refusal, true}, sentence);
 }
 
 /* Handles a dial that has reached this node itself. A name may include an address that each host
@@ -232,7 +232,7 @@ static void link_reached_itself(struct link *l)
     if (link_has_choice(l)) {
         link_try_next_address(l, -RD_EINVALID, l->why);
     } else {
-        link_end_refused(l, &(struct verdict){.refusal.code = -RD_EINVALID}, l->why);
+        link_end_refused(l, &(struct rejection){.refusal.code = -RD_EINVALID}, l->why);
     }
 }
 
@@ -331,7 +331,7 @@ static void probe_read_certificate(struct link *l)
 
     if (code) {
         link_set_why(l, "%s %s", l->conn->peer, why);
-        link_refused(l, &(struct verdict){.refusal.code = code}, l->why);
+        link_refused(l, &(struct rejection){.refusal.code = code}, l->why);
     } else {
         probe_meet(l, id);
     }
@@ -511,8 +511,8 @@ static void link_dial_failed(void *arg, int code, const char *why)
     recall_note_failure(l);
     if (l->known) {
         probe_end(l, l->known);
-    } else if (l->verdict.refusal.code) {
-        link_end_refused(l, &l->verdict, l->why);
+    } else if (l->rejection.refusal.code) {
+        link_end_refused(l, &l->rejection, l->why);
     } else {
         link_lost(l, code);
     }
@@ -528,7 +528,7 @@ static void link_connect(struct link *l)
                                        .answer_ms = NET_HELLO_MS,
                                        .follows_loss = l->is_urgent};
 
-    l->verdict.refusal.code = 0;
+    l->rejection.refusal.code = 0;
     l->dialled = ++l->net->sequence;
     link_set_state(l, LINK_CONNECTING);
     if (l->is_urgent) {

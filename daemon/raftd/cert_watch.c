@@ -141,7 +141,7 @@ static void put_end(const char *what, int64_t until, int64_t now, struct buf *ou
 static void report_expiry(struct server *s)
 {
     const struct certificate_facts f = facts_of(s);
-    const struct certificate_verdict v = certificate_evaluate(&f);
+    const struct certificate_status v = certificate_evaluate(&f);
     struct buf own = BUF_INIT, ca = BUF_INIT;
 
     if (v.is_last_day && f.last_ca.until <= f.own.until) {

@@ -6,15 +6,15 @@
 
 #include "store/files.h"
 
-void store_finding_add(struct store_finding *f, enum store_verdict verdict, const char *directory,
+void store_finding_add(struct store_finding *f, enum store_file_status status, const char *directory,
                        const char *name, const char *format, ...)
 {
     va_list args;
 
-    if (verdict <= f->verdict) {
+    if (status <= f->status) {
         return;
     }
-    f->verdict = verdict;
+    f->status = status;
     const int used = snprintf(f->text, sizeof f->text, "%.120s/%.20s ", directory, name);
     va_start(args, format);
     (void)vsnprintf(f->text + used, sizeof f->text - (size_t)used, format, args);

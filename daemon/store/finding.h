@@ -2,7 +2,7 @@
 #ifndef RAFTD_STORE_FINDING_H
 #define RAFTD_STORE_FINDING_H
 
-enum store_verdict { /* later values are worse */
+enum store_file_status { /* later values are worse */
                      STORE_INTACT,
                      STORE_UNCHECKED,     /* the check itself has failed */
                      STORE_ROWS_DAMAGED,  /* the rows do not match their digest */
@@ -14,13 +14,13 @@ enum store_verdict { /* later values are worse */
 enum { STORE_FINDING_SIZE = 240 };
 
 struct store_finding {
-    enum store_verdict verdict;
+    enum store_file_status status;
     char text[STORE_FINDING_SIZE]; /* names the file; empty if the files are intact */
 };
 
 /* Records a new finding in `f`, unless `f` already has one that is at least as bad. The text begins
  * with the path of the file. */
-void store_finding_add(struct store_finding *f, enum store_verdict verdict, const char *directory,
+void store_finding_add(struct store_finding *f, enum store_file_status status, const char *directory,
                        const char *name, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
 /* Records in `f` that a file could not be checked, because a system call failed with the errno

@@ -158,7 +158,7 @@ static bool is_read_error(int error)
 static bool evaluate_part(struct store_scrub *s, const char *why, struct store_finding *out)
 {
     const char *name = FILE_NAMES[s->file];
-    const enum store_verdict damaged =
+    const enum store_file_status damaged =
         s->file == STORE_SCRUB_STATE ? STORE_STATE_DAMAGED : STORE_LOG_DAMAGED;
     const char *directory = s->files->dir.path;
     const int error = s->part.error;
@@ -194,7 +194,7 @@ static bool step_in_log(struct store_scrub *s, struct store_finding *out)
     resume_walk(s, passed);
     s->suspect = (struct store_bad_entry){0};
     const bool is_over = evaluate_part(s, read_part(s, &s->files->log), out);
-    if (is_over && out->verdict) {
+    if (is_over && out->status) {
         return true;
     }
     if (s->suspect.index && ++s->rereads < FAILURES_FOR_DAMAGE) {
@@ -210,10 +210,10 @@ static bool step_in_log(struct store_scrub *s, struct store_finding *out)
  * the state has been scrubbed. If the state could not be read, the next scrub decides. */
 static void evaluate_bad_entry(struct store_scrub *s, struct store_finding *out)
 {
-    const struct raft_point *applied = out->verdict == STORE_INTACT ? &s->mark.at : NULL;
+    const struct raft_point *applied = out->status == STORE_INTACT ? &s->mark.at : NULL;
 
     s->bad.applied = s->mark.at.index;
-    if (out->verdict != STORE_UNCHECKED && !store_rlog_can_drop(applied, s->bad.index)) {
+    if (out->status != STORE_UNCHECKED && !store_rlog_can_drop(applied, s->bad.index)) {
         store_finding_add(out, STORE_LOG_DAMAGED, s->files->dir.path, STORE_LOG_FILE,
                           "is damaged at entry %" PRIu64 ", which state/ cannot replace: %s",
                           s->bad.index, s->bad.why);
@@ -253,7 +253,7 @@ static bool step_in_state(struct store_scrub *s, struct store_finding *out)
     if (!evaluate_part(s, read_part(s, &s->files->state), out)) {
         return false;
     }
-    if (!out->verdict && !rows_match(s)) {
+    if (!out->status && !rows_match(s)) {
         store_finding_add_rows(out, s->files->dir.path);
     }
     end_count(s);
@@ -323,7 +323,7 @@ bool store_scrub_run(struct store_scrub *s, struct store_finding *out)
     if (!step(s, out)) {
         return false;
     }
-    if (out->verdict || s->file == (s->journal_fd < 0 ? STORE_SCRUB_STATE : STORE_SCRUB_JOURNAL)) {
+    if (out->status || s->file == (s->journal_fd < 0 ? STORE_SCRUB_STATE : STORE_SCRUB_JOURNAL)) {
         return true;
     }
     s->file++;

@@ -294,30 +294,30 @@ static struct fitness evaluate_fitness(struct resource *r, struct resource_conte
     }
     if (!c->task.script) {
         c->last = (struct checker_report){0};
-        return (struct fitness){.verdict = FITNESS_FIT};
+        return (struct fitness){.status = FITNESS_FIT};
     }
     const struct checker_report *counts = mono_now_ms() < c->refuses_until ? &c->refusal : &c->last;
     const struct fitness result =
         resource_fitness(counts->began && counts->news == CHECKER_PASSED, counts->why,
                          c->task.mode == CHECKER_OF_READINESS ? "--ready fails" : PUBLIC_WHY_CHECK);
-    const bool is_unknown = result.verdict == FITNESS_UNKNOWN;
+    const bool is_unknown = result.status == FITNESS_UNKNOWN;
 
     if (c->task.mode == CHECKER_OF_READINESS) {
         follow_consultation(c, context);
         return result;
     }
     if (c->task.follows_leader) {
-        context->fitness.leads = result.verdict == FITNESS_FIT;
-        return (struct fitness){.verdict = FITNESS_FIT};
+        context->fitness.leads = result.status == FITNESS_FIT;
+        return (struct fitness){.status = FITNESS_FIT};
     }
     if (is_unknown && mono_now_ms() < c->started_at + FIRST_MS) {
         return result;
     }
     context->fitness.check_error = is_unknown ? "the check has not ended yet" : result.why;
     /* A check that only a holder can pass may still pass for a moment on the previous one. */
-    context->fitness.has_passed = result.verdict == FITNESS_FIT && !c->last.is_first;
-    context->fitness.has_failed = result.verdict == FITNESS_UNFIT && !c->last.is_first;
-    return (struct fitness){.verdict = FITNESS_FIT};
+    context->fitness.has_passed = result.status == FITNESS_FIT && !c->last.is_first;
+    context->fitness.has_failed = result.status == FITNESS_UNFIT && !c->last.is_first;
+    return (struct fitness){.status = FITNESS_FIT};
 }
 
 static void start_standby(struct resource *r, struct resource_context *context)

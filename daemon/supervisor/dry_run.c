@@ -129,7 +129,7 @@ static int say_json(const struct invocation *inv, json_t *keys, const char *comp
                           e);
 }
 
-static int say_verdict(const struct invocation *inv, const char *companions, struct ctl_error *e)
+static int print_result(const struct invocation *inv, const char *companions, struct ctl_error *e)
 {
     const uint32_t addresses = inv->addresses.count, units = inv->units.count;
     struct buf text = BUF_INIT;
@@ -162,7 +162,7 @@ int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *co
     }
     warnings_print(inv);
     const int code =
-        ctl->json ? say_json(inv, keys, companions, e) : say_verdict(inv, companions, e);
+        ctl->json ? say_json(inv, keys, companions, e) : print_result(inv, companions, e);
     json_decref(keys);
     return code;
 }

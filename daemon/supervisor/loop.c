@@ -155,7 +155,7 @@ static void poll_fitness(struct loop *l)
         return;
     }
     *event = (struct supervisor_event){.type = EVENT_FITNESS,
-                                       .fitness.verdict = FITNESS_FIT,
+                                       .fitness.status = FITNESS_FIT,
                                        .consulted = l->supervisor.consultation};
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         struct resource *r = l->plan.resources[i];
@@ -164,7 +164,7 @@ static void poll_fitness(struct loop *l)
             continue;
         }
         const struct fitness fitness = r->kind->evaluate_fitness(r, &l->context);
-        if (fitness.verdict > event->fitness.verdict) {
+        if (fitness.status > event->fitness.status) {
             event->fitness = fitness;
         }
         l->fitness_at = ctl_deadline(FITNESS_MS);

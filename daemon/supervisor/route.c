@@ -122,7 +122,7 @@ static void start_call(struct route *r, const struct resource_context *c, enum a
     }
 }
 
-static enum attach_verdict advance(struct route *r, const struct resource_context *c)
+static enum attach_status advance(struct route *r, const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     const bool has_claim = t->deadline.fence && !t->deadline.lost;
@@ -150,10 +150,10 @@ static enum attach_verdict advance(struct route *r, const struct resource_contex
 static struct fitness evaluate_fitness(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
-    const enum attach_verdict verdict = advance(r, c);
+    const enum attach_status status = advance(r, c);
 
     resource_limit_consulted(c, r->attach.consulted);
-    return resource_fitness(verdict == ATTACH_FIT, r->unheard, "--attach gets no answer");
+    return resource_fitness(status == ATTACH_FIT, r->unheard, "--attach gets no answer");
 }
 
 /* ---- On a holder ---- */
@@ -195,12 +195,12 @@ static void print_route_change(struct route *r, const struct resource_context *c
  * keeps only one. */
 static void follow(struct route *r, const struct resource_context *c, bool is_first)
 {
-    const enum attach_verdict verdict = advance(r, c);
-    const bool is_away = verdict != ATTACH_ARRIVED;
+    const enum attach_status status = advance(r, c);
+    const bool is_away = status != ATTACH_ARRIVED;
     const char *ailment = is_away ? why_away(r) : "";
 
     print_route_change(r, c, is_away);
-    if (verdict == ATTACH_FAILED) {
+    if (status == ATTACH_FAILED) {
         (void)ctl_fail(&r->resource.error, -RD_ENOT_READY,
                        "the address did not arrive within %s: %s. " ADVICE,
                        human_duration_text(attach_timeout_ms(&r->attach)).text, ailment);

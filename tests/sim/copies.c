@@ -219,8 +219,8 @@ static void report(struct copy *c, uint32_t number)
 
 static void take_turn(struct copy *c)
 {
-    static const struct fitness fit = {.verdict = FITNESS_FIT},
-                                unfit = {.verdict = FITNESS_UNFIT, .why = "unfit"};
+    static const struct fitness fit = {.status = FITNESS_FIT},
+                                unfit = {.status = FITNESS_UNFIT, .why = "unfit"};
     const struct tenure *t = &c->supervisor.tenure;
     const struct parcel *p;
 

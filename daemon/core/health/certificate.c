@@ -30,12 +30,12 @@ bool certificate_is_due(struct certificate_dates dates, int64_t now)
  * reload is enough, or if the CA has to be changed first. The threshold for loading a new
  * certificate does not scale with the lifetime, so that a one-day certificate is loaded as soon as
  * its agent has written it. */
-struct certificate_verdict certificate_evaluate(const struct certificate_facts *f)
+struct certificate_status certificate_evaluate(const struct certificate_facts *f)
 {
     const bool is_last_day = ends_within(f->own, f->now, DAY_S, CRITICAL_PART) ||
                              ends_within(f->last_ca, f->now, DAY_S, CRITICAL_PART);
 
-    return (struct certificate_verdict){
+    return (struct certificate_status){
         .expires = certificate_is_due(f->own, f->now) && !is_last_day &&
                    f->reloaded_until <= f->own.until &&
                    !certificate_is_due(f->first_ca, f->now),

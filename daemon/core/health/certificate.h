@@ -21,14 +21,14 @@ struct certificate_facts { /* about the certificates that are loaded */
     int64_t reloaded_until; /* expiry of the certificate that a reload would load; 0 if none */
 };
 
-struct certificate_verdict {
+struct certificate_status {
     bool expires;     /* it expires soon, and a renewal is the next step */
     bool is_last_day; /* the certificate, or every CA, is in its last day or has expired */
     bool ca_expires;
     bool wants_successor; /* raftd should search for a new certificate to load by itself */
 };
 
-struct certificate_verdict certificate_evaluate(const struct certificate_facts *f);
+struct certificate_status certificate_evaluate(const struct certificate_facts *f);
 
 /* a new certificate that has its key and is valid under the loaded CAs */
 struct certificate_successor {

@@ -58,7 +58,7 @@ static bool is_other_clock(const struct run_times *last, uint64_t every_ms, uint
             is_far_after(fired, last->fired, every_ms));
 }
 
-static enum period_verdict evaluate_by_age(const struct run_times *last, uint64_t every_ms,
+static enum period_decision evaluate_by_age(const struct run_times *last, uint64_t every_ms,
                                         uint64_t fired, struct run_times *next)
 {
     const bool is_ahead = fired > last->fired;
@@ -78,7 +78,7 @@ static enum period_verdict evaluate_by_age(const struct run_times *last, uint64_
     return PERIOD_OTHER_CLOCK;
 }
 
-static enum period_verdict evaluate_by_period(const struct run_times *last, uint64_t every_ms,
+static enum period_decision evaluate_by_period(const struct run_times *last, uint64_t every_ms,
                                            uint64_t fired, struct run_times *next)
 {
     const uint64_t slack = slack_of(every_ms), end = period_end(every_ms, last->counts_at);
@@ -102,7 +102,7 @@ bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fi
            !is_far_after(last->fired, fired, every_ms);
 }
 
-enum period_verdict period_evaluate(const struct run_times *last, uint64_t every_ms, uint64_t fired,
+enum period_decision period_evaluate(const struct run_times *last, uint64_t every_ms, uint64_t fired,
                                  struct run_times *next)
 {
     *next = (struct run_times){.fired = fired, .counts_at = fired};

@@ -16,7 +16,7 @@
 
 #include "core/state/runs.h"
 
-enum period_verdict {
+enum period_decision {
     PERIOD_DONE,
     PERIOD_DUE,
     PERIOD_DUE_AGAIN,   /* due only if the last run does not count */
@@ -27,7 +27,7 @@ enum period_verdict {
  * UTC. `last` is NULL if the job has never run. `next` gets the times to store, with the new run if
  * one is due. After PERIOD_OTHER_CLOCK they belong to the last run, and are stored if `waits` has
  * changed. */
-enum period_verdict period_evaluate(const struct run_times *last, uint64_t every_ms, uint64_t fired,
+enum period_decision period_evaluate(const struct run_times *last, uint64_t every_ms, uint64_t fired,
                                  struct run_times *next);
 /* Returns true if `fired` is so close to the last run that it cannot come from a very different
  * clock, and no client with such a clock is waiting. */

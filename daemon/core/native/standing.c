@@ -207,7 +207,7 @@ static uint64_t failures_here(const struct call *call)
         if (change->previous == call->calls->config.id && lock_cause_is_end(change->cause)) {
             const bool is_recent = change->at_ms + FAILURES_MS > r->since_ms;
 
-            failures = lock_verdict_is_failure(change) && is_recent ? failures + 1 : 0;
+            failures = lock_analysis_is_failure(change) && is_recent ? failures + 1 : 0;
         }
     }
     return failures;
@@ -305,7 +305,7 @@ void native_put_standing(const struct call *call, const struct state_kv *own,
     if (r->note_flags & NOTE_CONSULTS && own->lease != holder->lease) {
         jw_u64(j, "choice", standby_choice(call_state(call), own));
     } else if (r->note_flags & NOTE_CONSULTS) {
-        jw_u64(j, "attach_timeouts", lock_verdict_attach_timeouts(record_of(call)));
+        jw_u64(j, "attach_timeouts", lock_analysis_attach_timeouts(record_of(call)));
     }
     if (r->text[0] || r->member_id) {
         put_preference(call, holder, j);

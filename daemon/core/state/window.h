@@ -29,7 +29,7 @@ struct window_set {
 void window_set_init(struct window_set *set);
 void window_set_done(struct window_set *set);
 
-enum window_verdict {
+enum window_decision {
     WINDOW_NEW,      /* apply it, then window_add() */
     WINDOW_REPEATED, /* `first` is the earlier result, with `repeated` set */
     WINDOW_DROPPED,  /* answer -RD_EUNKNOWN_OUTCOME */
@@ -38,7 +38,7 @@ enum window_verdict {
 
 /* Returns whether a request is new, repeated, too old or invalid, and changes nothing. `*first` is
  * set only for WINDOW_REPEATED. */
-enum window_verdict window_check(const struct window_set *set, const struct request_id *id,
+enum window_decision window_check(const struct window_set *set, const struct request_id *id,
                                  struct state_result *first);
 
 /* Remembers the result of a request that window_check() called NEW (asserted). Forgets results

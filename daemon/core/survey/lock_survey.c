@@ -192,7 +192,7 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
     }
     const bool is_held = h.queue.length > 0, is_paused = pauses_find(state, name).revision != 0;
     const bool is_blocked = !is_held && !is_paused && h.has_outsider;
-    const bool was_left = !is_held && !is_paused && r && lock_verdict_is_abandoned(r, s->now_ms);
+    const bool was_left = !is_held && !is_paused && r && lock_analysis_is_abandoned(r, s->now_ms);
     const struct lock_marks m = lock_marks_of(state, name, h.queue.first.lease);
     const struct service_record *service =
         services_find(node_services(s->node), SERVICE_LOCK, name);
@@ -206,7 +206,7 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
                                .failures = r ? r->log->failures : 0,
                                .is_held = is_held,
                                .is_abandoned = was_left || (is_blocked && h.is_service),
-                               .is_flapping = r && lock_verdict_flaps(r, s->now_ms).is_flapping,
+                               .is_flapping = r && lock_analysis_flaps(r, s->now_ms).is_flapping,
                                .is_stuck = m.is_stuck,
                                .has_leftover = h.has_leftover,
                                .is_paused = is_paused,
@@ -248,7 +248,7 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
     struct lock_scan *all = s->scan;
     const struct lock_facts f = facts_of(s, name, r, &all->steps);
 
-    if (f.is_held || f.is_blocked || f.is_paused || (r && lock_verdict_is_visible(r, s->now_ms))) {
+    if (f.is_held || f.is_blocked || f.is_paused || (r && lock_analysis_is_visible(r, s->now_ms))) {
         insert(all, &f);
         all->abandoned += f.is_abandoned;
         all->flapping += f.is_flapping;

@@ -89,7 +89,7 @@ static bool follows_stop(const struct lock *k, const struct lock_change *end)
  * itself. */
 static enum service_ending ending_of(const struct lock *k, const struct lock_change *c)
 {
-    if (lock_verdict_is_failure(c)) {
+    if (lock_analysis_is_failure(c)) {
         return SERVICE_END_FAILED;
     }
     if (c->cause == LOCK_END_MOVED && k->flags & NOTE_PREFERRED) {
@@ -124,7 +124,7 @@ static void note_cause(const struct scan_context *l, const struct lock *k, struc
 {
     const struct lock_change *c = k->end;
 
-    while (c && !lock_verdict_is_failure(c) && ending_of(k, c) != SERVICE_END_EXITED) {
+    while (c && !lock_analysis_is_failure(c) && ending_of(k, c) != SERVICE_END_EXITED) {
         c = end_before(k->facts->record->log, c);
     }
     if (c) {
@@ -263,7 +263,7 @@ static void observe_holder(const struct scan_context *l, const struct lock *k,
  * [cluster] locks, or if a failure keeps the hosts away. */
 static enum service_phase phase_of_free(const struct lock *k, const struct lock_hosts *hosts)
 {
-    bool is_wanted = k->is_listed || (k->end && lock_verdict_is_failure(k->end));
+    bool is_wanted = k->is_listed || (k->end && lock_analysis_is_failure(k->end));
 
     if (!k->is_listed && !k->facts->is_abandoned) {
         return SERVICE_PHASE_UNKNOWN;
@@ -427,7 +427,7 @@ static void put_why(const struct scan_context *l, const struct lock *k, const st
     } else if (k->end && !k->silent_ms && !s->lost_quorum) {
         buf_printf(out, ". The last change was %s ago: ",
                    human_duration_text(lock_change_age_ms(k->end, l->in->wall_ms)).text);
-        lock_verdict_put_reason(k->end, node_label(l->node, k->end->previous).text, out);
+        lock_analysis_put_reason(k->end, node_label(l->node, k->end->previous).text, out);
     }
 }
 

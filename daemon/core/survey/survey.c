@@ -51,8 +51,8 @@ static void find_all_problems(const struct scan_context *l, struct buf *line)
     }
     quorum_loss_find(l);
     problem_list_advise_by_cause(l->list);
-    l->out->verdict = health_evaluate(&facts, l->list, line);
-    l->out->verdict.has_starting_service = services_any_starts(l);
+    l->out->health = health_evaluate(&facts, l->list, line);
+    l->out->health.has_starting_service = services_any_starts(l);
     buf_done(&sentences.reason);
     buf_done(&sentences.quota);
     buf_done(&sentences.advice);

@@ -60,7 +60,7 @@ struct scan_input {
 
 struct scan_result {
     struct problem_list problems;
-    struct health verdict;
+    struct health health;
     struct node_health members;
     uint32_t unlinked;                                        /* as in struct health_facts */
     bool is_unsettled;                                        /* as in struct node_links */

@@ -52,14 +52,14 @@
     ROW_TEXT_OR_NULL("called_from", s->public.called_from, "The host of a member that dials this node, if the node is in no cluster and should found none.") \
     ROW_WRITTEN_BY(put_claim_lease(j, &s->public, &s->leader), /* the rest of Claim */) \
     ROW_OBJECT("health", "The verdict of `raftctl health`.", \
-        ROW_TEXT("health.status", health_status_name(s->health.verdict.status), "`healthy`, `fragile`, `degraded`, `no_leader`, `no_quorum` or `not_member`.") \
+        ROW_TEXT("health.status", health_status_name(s->health.result.status), "`healthy`, `fragile`, `degraded`, `no_leader`, `no_quorum` or `not_member`.") \
         ROW_TEXT("health.summary", s->health.summary, "The verdict as a line for people.") \
         ROW_CUSTOM("health.headline", F_STRING, put_headline, &s->health, "That line without the sentences of the problems.") \
-        ROW_U64("health.tolerates", s->health.verdict.tolerates, "How many more voters may fail, whichever they are.") \
+        ROW_U64("health.tolerates", s->health.result.tolerates, "How many more voters may fail, whichever they are.") \
         ROW_FLAG("health.unsettled", s->health.is_unsettled, "if a link between two followers has just gone down, so that `tolerates` may fall in a moment.") \
         ROW_FLAG("health.starting", s->health.is_starting, "if the verdict may be bad only because this node has just started or is joining. It then still waits for a dial, a leader, its first entries or a report.") \
-        ROW_FLAG("health.service_starting", s->health.verdict.has_starting_service, "if a service is being moved, or is starting within its allowance. `raftctl health` waits for that before it reports success.") \
-        ROW_NONZERO_OR_ABSENT("health.proving_ms", s->health.verdict.proving_ms, "The longest `proving_ms` of the applications, if only they decide whether the cluster is healthy.") \
+        ROW_FLAG("health.service_starting", s->health.result.has_starting_service, "if a service is being moved, or is starting within its allowance. `raftctl health` waits for that before it reports success.") \
+        ROW_NONZERO_OR_ABSENT("health.proving_ms", s->health.result.proving_ms, "The longest `proving_ms` of the applications, if only they decide whether the cluster is healthy.") \
         ROW_NONZERO_OR_NULL("health.told_by", s->health.by, "The id of the leader that has reported the facts, or null for this node's own view.") \
         ROW_KNOWN_OR_NULL("health.age_ms", s->health.age_ms, "The time since that report.") \
         ROW_CUSTOM("health.differences", F_STRING | F_LIST, put_differences, &s->health, "A sentence for each setting that has to be the same on all members, and is not.")) \
@@ -177,13 +177,13 @@
     ROW_U64_IF("application_failed_ms", m->host.failures > 0, m->host.failed_ms_ago, "The time since one has failed there. Null after 10 minutes.") \
     ROW_U64_IF("priority", m->host.priority > 0, peer_host_priority(m->host), "Its `priority` from raftd.conf. Null if the member has not reported it.") \
     ROW_TEXT_OR_NULL("site", m->site, "Its `site` from raftd.conf, also while it is down. Null if it has none.") \
-    ROW_WRITTEN_BY(verdict_put(j, all, m), VERDICT_FIELDS) \
+    ROW_WRITTEN_BY(tone_put_text(j, all, m), VERDICT_FIELDS) \
     ROW_TEXT_OR_NULL("tls", tls_mode_names[m->tls.mode], "`off`, `optional` or `on`. Null if the member has not reported it.") \
     ROW_TEXT_OR_NULL("tls_fault", tls_fault_names[m->tls.fault], "Why it could make no new connection: `expired`, `not_yet_valid`, `authority_expired` or `wrong_clock`.") \
     ROW_CUSTOM("signed_by", F_STRING | F_NULL, put_ca_id, m->tls.signer, "The authority that has signed its certificate, as a hash of that authority's public key.") \
     ROW_CUSTOM("trusts", F_STRING | F_LIST, put_trusted_cas, &m->tls, "The authorities in its tls.ca, in the same form. Empty if they are more than six.")
 
-/* A member's `verdict`, written by verdict_put(). */
+/* A member's `verdict`, written by tone_put_text(). */
 #define VERDICT_FIELDS \
     ROW_OBJECT_IF("verdict", m->verdict.verdict, "Why the leadership goes to it, or does not. Null for the leader, and until the leader has reported.", \
         ROW_TEXT("verdict.name", texts[m->verdict.verdict].word, "A stable word, such as `lacks` or `no_better`. raftctl(1) lists them, under Verdicts.") \

@@ -8,30 +8,30 @@
 
 /* Returns the health that raftd reports in an answer to `status`, and appends its summary to
  * `line`. A health status that this raftctl does not know counts as degraded. */
-struct health verdict_of(const json_t *status, struct buf *line);
+struct health health_from_status(const json_t *status, struct buf *line);
 
-/* Returns the health like verdict_of(), but appends the headline, a shorter summary that does not
+/* Returns the health like health_from_status(), but appends the headline, a shorter summary that does not
  * repeat the list of problems below it. */
-struct health verdict_headline(const json_t *status, struct buf *line);
+struct health health_headline_from_status(const json_t *status, struct buf *line);
 
 enum tone { TONE_GOOD, TONE_WARNING, TONE_BAD };
 /* Returns the tone, which selects the colour, for the health line. A critical problem gives
  * TONE_BAD, even if the health status is only "degraded". */
-enum tone verdict_tone(const json_t *status, const struct health *h);
+enum tone health_tone(const json_t *status, const struct health *h);
 /* Appends a text, in the colour of `tone` if the terminal has colours. */
-void verdict_put(enum tone tone, const char *text, struct buf *out);
+void tone_put_text(enum tone tone, const char *text, struct buf *out);
 
 run_fn health_run;
 extern const char health_details[]; /* the long help text of `health` */
 
 /* Returns true if the status comes from a raftd that has just started, and still waits for its
  * first connections, a leader or the leader's report. */
-bool verdict_is_early(const json_t *status);
+bool status_is_starting_up(const json_t *status);
 /* Waits up to 2 s for a raftd that has just started to learn the cluster's state. Returns false if
  * raftd does not answer. */
-bool verdict_await_start(struct ctl *ctl, uint32_t timeout_ms);
+bool await_raftd_startup(struct ctl *ctl, uint32_t timeout_ms);
 /* Sends the request of `status`, `members` or `leader`. If the answer is incomplete because raftd
- * has just started, waits with verdict_await_start() and asks again. */
-call_fn verdict_ask_started;
+ * has just started, waits with await_raftd_startup() and asks again. */
+call_fn ask_after_startup;
 
 #endif

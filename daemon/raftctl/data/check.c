@@ -153,11 +153,11 @@ static void put_text(const struct dir_summary *l, struct buf *out)
 
 /* ---- Damaged data, or the data of another version ---- */
 
-static int report_problem(const struct ctl *ctl, const char *verdict, const char *reason,
+static int report_problem(const struct ctl *ctl, const char *headline, const char *reason,
                           struct ctl_error *e)
 {
     int code = ctl->json ? ctl_print_json(json_pack("{s:b, s:s}", "ok", 0, "problem", reason), e)
-                         : ctl_printf(e, "%s: %s\n", verdict, reason);
+                         : ctl_printf(e, "%s: %s\n", headline, reason);
 
     return code ? code : 1;
 }

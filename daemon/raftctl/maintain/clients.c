@@ -258,8 +258,8 @@ int clients_check_return(struct clients *c, struct drain *d, const struct cluste
 
         /* its place in the queue is proof enough */
         g->found.ttl_ms = g->is_queue ? 0 : g->found.ttl_ms;
-        g->verdict = absence_evaluate(&g->absence, g->found, mono_now_ms() - c->began);
-        c->worst = g->verdict > (c->worst ? c->worst->verdict : ABSENCE_BACK) ? g : c->worst;
+        g->status = absence_evaluate(&g->absence, g->found, mono_now_ms() - c->began);
+        c->worst = g->status > (c->worst ? c->worst->status : ABSENCE_BACK) ? g : c->worst;
     }
     return 0;
 }

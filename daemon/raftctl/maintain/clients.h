@@ -16,7 +16,7 @@ struct client_group {
     uint64_t lease; /* of the last key that was counted */
     struct presence found;
     struct absence absence;
-    enum absence_verdict verdict;
+    enum absence_status status;
 };
 
 struct clients { /* all zeros: there are none */

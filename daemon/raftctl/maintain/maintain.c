@@ -531,7 +531,7 @@ static bool check_clients(struct run *r)
     }
     r->facts.is_current =
         clients_check_return(clients, &r->observed.drain, &r->observed.view.cluster, &r->observed.error) == 0;
-    r->facts.lacks_clients = clients->worst && clients->worst->verdict > ABSENCE_OVERDUE;
+    r->facts.lacks_clients = clients->worst && clients->worst->status > ABSENCE_OVERDUE;
     const bool has_clients = r->facts.is_current && !r->facts.lacks_clients;
     if (has_clients && clients->worst && !r->has_warned) {
         r->has_warned = true;

@@ -82,7 +82,7 @@ void observation_put_quorum(const struct observation *l, struct buf *out)
     } else {
         buf_printf(out, "the quorum needs %s member (",
                    l->drain.member == l->view.cluster.self ? "this" : "that");
-        (void)verdict_of(l->view.cluster.status, out);
+        (void)health_from_status(l->view.cluster.status, out);
         buf_put_u8(out, ')');
     }
 }
@@ -329,7 +329,7 @@ void observation_put_lost_exec(const struct observation *l, struct buf *out)
 void observation_put_clients(const struct observation *l, struct buf *out)
 {
     clients_put_worst(&l->clients, out);
-    if (l->clients.worst->verdict == ABSENCE_AWAY) {
+    if (l->clients.worst->status == ABSENCE_AWAY) {
         buf_printf(out, ". The wait ends after %s, or with raftctl undrain",
                    human_duration_text(ABSENCE_LIMIT_MS).text);
     }

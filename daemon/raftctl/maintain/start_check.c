@@ -68,7 +68,7 @@ static struct runner run(const struct drain *d, const struct launch *launch, siz
 
 /* ---- The two programs. Each function appends the program's message if it refuses ---- */
 
-static enum start_verdict verdict_of_run(const struct runner *r, struct buf *message)
+static enum start_result result_of_run(const struct runner *r, struct buf *message)
 {
     if (r->end.status && !message->size) {
         runner_describe(r, message);
@@ -78,7 +78,7 @@ static enum start_verdict verdict_of_run(const struct runner *r, struct buf *mes
                                                   : START_REFUSED;
 }
 
-static enum start_verdict ask_raftd(const struct drain *d, const struct launch *launch,
+static enum start_result ask_raftd(const struct drain *d, const struct launch *launch,
                                     struct buf *message)
 {
     struct buf output = BUF_INIT;
@@ -91,7 +91,7 @@ static enum start_verdict ask_raftd(const struct drain *d, const struct launch *
         line += size + (line[size] != 0);
     }
     buf_done(&output);
-    return verdict_of_run(&r, message);
+    return result_of_run(&r, message);
 }
 
 /* Returns the index of raftctl's subcommand among the arguments if it is `lock` or `exec`, and
@@ -124,7 +124,7 @@ static bool lacks_dry_exec(const struct drain *d, const struct launch *launch)
     return is_old;
 }
 
-static enum start_verdict ask_raftctl(const struct drain *d, const struct launch *launch,
+static enum start_result ask_raftctl(const struct drain *d, const struct launch *launch,
                                       struct buf *message)
 {
     bool is_exec = false;
@@ -144,42 +144,42 @@ static enum start_verdict ask_raftctl(const struct drain *d, const struct launch
     }
     json_decref(answer);
     buf_done(&output);
-    return verdict_of_run(&r, message);
+    return result_of_run(&r, message);
 }
 
 /* ---- All programs ---- */
 
-static enum start_verdict ask(const struct drain *d, const struct launch *launch, bool is_raftd,
+static enum start_result ask(const struct drain *d, const struct launch *launch, bool is_raftd,
                               struct buf *why)
 {
     const char *name = launch->unit ? launch->unit : "raftd";
     struct buf message = BUF_INIT;
-    const enum start_verdict verdict =
+    const enum start_result result =
         launch->mistake.size ? START_REFUSED
                              : (is_raftd ? ask_raftd : ask_raftctl)(d, launch, &message);
 
     if (launch->mistake.size) {
         terminal_printf(why, "systemd would not start %s again: %.*s", name,
                         (int)launch->mistake.size, (const char *)launch->mistake.data);
-    } else if (verdict == START_UNKNOWN) {
+    } else if (result == START_UNKNOWN) {
         terminal_printf(why, "%s has not said whether it would start %s: %s", launch->program, name,
                         buf_str(&message));
-    } else if (verdict == START_REFUSED) {
+    } else if (result == START_REFUSED) {
         terminal_printf(why, "the installed %s would not start %s again: %s", launch->program, name,
                         buf_str(&message));
     }
-    if (verdict == START_REFUSED && launch->needs_reload) {
+    if (result == START_REFUSED && launch->needs_reload) {
         buf_put_str(why, ". The unit's files have changed, so first run systemctl daemon-reload");
     }
     buf_done(&message);
-    return verdict;
+    return result;
 }
 
 /* Returns START_UNKNOWN and sets `why` if a critical RAFTD_ variable has changed in the unit's
  * environment. Only the running raftd can check these settings against its data, its ports and the
  * other members. It reads raftd.conf again for that, but it does not see a new value of a
  * variable. */
-static enum start_verdict compare_variables(const struct launch *launch, struct buf *why)
+static enum start_result compare_variables(const struct launch *launch, struct buf *why)
 {
     static const char *const variables[] = {
         "RAFTD_NODE_DATA_DIR", "RAFTD_NODE_LISTEN", "RAFTD_CLUSTER_NAME", "RAFTD_ADMIN_SOCKET",
@@ -213,34 +213,34 @@ static struct ucred running_raftd(const struct ctl *ctl)
 
 /* Asks each installed program whether it would start again. Without systemd, it is unknown how
  * raftctl would be started, so only a raftd whose file has been replaced is asked. */
-enum start_verdict start_check(struct drain *d, bool raftd_has_mistake, struct buf *why)
+enum start_result start_check(struct drain *d, bool raftd_has_mistake, struct buf *why)
 {
     const struct ucred raftd = running_raftd(d->ctl);
     const bool is_outdated = launch_is_outdated(raftd.pid);
     struct launches launches = {0};
-    enum start_verdict verdict = START_ACCEPTED;
+    enum start_result result = START_ACCEPTED;
 
     why->size = 0;
     if (!launches_add_units(&launches, drain_timeout_ms(d))) {
         buf_put_str(why, "systemctl has not said which units run raftd and raftctl");
-        verdict = START_UNKNOWN;
+        result = START_UNKNOWN;
     }
     if (is_outdated) {
         launches_add_process(&launches, raftd.pid, raftd.uid, raftd.gid);
     }
-    for (uint32_t i = 0; i < launches.count && verdict == START_ACCEPTED; i++) {
+    for (uint32_t i = 0; i < launches.count && result == START_ACCEPTED; i++) {
         const struct launch *launch = &launches.all[i];
         const bool is_raftd = !launch_runs(launch, "raftctl");
 
         if (!is_raftd || is_outdated || !raftd_has_mistake) {
-            verdict = ask(d, launch, is_raftd, why);
+            result = ask(d, launch, is_raftd, why);
         }
     }
-    for (uint32_t i = 0; i < launches.count && verdict == START_ACCEPTED; i++) {
+    for (uint32_t i = 0; i < launches.count && result == START_ACCEPTED; i++) {
         if (launches.all[i].pid == raftd.pid) {
-            verdict = compare_variables(&launches.all[i], why);
+            result = compare_variables(&launches.all[i], why);
         }
     }
     launches_done(&launches);
-    return verdict;
+    return result;
 }

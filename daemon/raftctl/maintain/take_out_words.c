@@ -216,7 +216,7 @@ static void put_unmoved(const struct take_out *t, struct buf *out)
         label = takes_part && lock->has_units ? lock->label : label;
     }
     buf_put_str(out, "the other voters have not shown that they can write without that member (");
-    (void)verdict_of(t->cluster->status, out);
+    (void)health_from_status(t->cluster->status, out);
     buf_printf(out, "). So %s has not moved, and a second instance could start beside its units",
                label);
 }

@@ -37,9 +37,9 @@ static int print_once(struct ctl *ctl, const struct invocation *inv, struct ctl_
     struct buf out = BUF_INIT;
     json_t *overview = ask(ctl, inv, e);
 
-    if (verdict_is_early(json_object_get(overview, "status"))) {
+    if (status_is_starting_up(json_object_get(overview, "status"))) {
         json_decref(overview);
-        (void)verdict_await_start(ctl, command_timeout(ctl, inv));
+        (void)await_raftd_startup(ctl, command_timeout(ctl, inv));
         overview = ask(ctl, inv, e);
     }
     if (!overview || ctl->json) {

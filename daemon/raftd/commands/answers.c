@@ -58,7 +58,7 @@ static void run_answer(struct server *s, struct slot *slot, const struct node_an
  * the files are lost or damaged, because the memory may then have the last copy of the data. */
 static bool is_rescue(const struct server *s)
 {
-    return server_files_verdict(s) && state_index(node_state(s->node)) > 0;
+    return server_files_status(s) && state_index(node_state(s->node)) > 0;
 }
 
 /* ---- Requests that the node has finished ---- */

@@ -184,7 +184,7 @@ static void open_rows(struct server *s, struct slot *slot)
 {
     struct backup *b = slot->backup;
 
-    b->snapshot = server_files_verdict(s) ? server_snapshot_of_memory(s, &b->mark)
+    b->snapshot = server_files_status(s) ? server_snapshot_of_memory(s, &b->mark)
                                           : server_snapshot_open(s, &b->mark);
     if (b->snapshot) {
         b->began = b->moved = s->now;
@@ -217,7 +217,7 @@ static void send_rows(struct server *s, struct slot *slot)
             s, slot, more == -RD_ENOT_READY ? -RD_ENOT_READY : -RD_EINVALID,
             more == -RD_ENOT_READY
                 ? "too much was written while the client read the backup slowly: try again"
-            : server_files_verdict(s) ? "the state on this node's disk is damaged: run the command "
+            : server_files_status(s) ? "the state on this node's disk is damaged: run the command "
                                         "again, and the backup comes from raftd's memory"
                                       : unreadable);
         return;
@@ -241,7 +241,7 @@ static void go_on(struct server *s, struct slot *slot)
             send_rows(s, slot);
         }
     } else if (!b->snapshot && node_has_keys(s->node) &&
-               (server_files_verdict(s) || (is_on_disk && !server_snapshots_wait(s)))) {
+               (server_files_status(s) || (is_on_disk && !server_snapshots_wait(s)))) {
         open_rows(s, slot); /* even after the deadline, because there is nothing left to wait for */
     } else if (!b->snapshot && !is_on_disk && b->checkpoint_failures != s->checkpoint_failures) {
         commands_reply_error(

@@ -80,9 +80,9 @@ static void run_if_due(const struct server *s, struct files_check *c)
 
 /* ---- The findings ---- */
 
-enum store_verdict server_files_verdict(const struct server *s)
+enum store_file_status server_files_status(const struct server *s)
 {
-    return s->files.presence.found.verdict == STORE_LOST ? STORE_LOST : s->files.damage.verdict;
+    return s->files.presence.found.status == STORE_LOST ? STORE_LOST : s->files.damage.status;
 }
 
 /* Returns why the check is inconclusive, because it is late or has failed, or NULL if it is
@@ -92,20 +92,20 @@ static const char *why_inconclusive(const struct server *s, const struct files_c
     if (is_busy(c) && s->now >= c->at + LATE_MS) {
         return "a check of the files in data_dir has had no answer from the disk for over 10s";
     }
-    return c->found.verdict == STORE_UNCHECKED ? c->found.text : NULL;
+    return c->found.status == STORE_UNCHECKED ? c->found.text : NULL;
 }
 
 static void report_findings(struct server *s)
 {
     const struct server_files *f = &s->files;
-    const enum store_verdict verdict = server_files_verdict(s);
+    const enum store_file_status status = server_files_status(s);
     const char *inconclusive = why_inconclusive(s, &f->presence) ? why_inconclusive(s, &f->presence) : why_inconclusive(s, &f->scrub);
 
     node_set_finding(s->node, PROBLEM_FILES_LOST,
-                     verdict == STORE_LOST ? f->presence.found.text : NULL);
-    node_set_finding(s->node, PROBLEM_FILES_DAMAGED, f->damage.verdict ? f->damage.text : NULL);
-    node_set_finding(s->node, PROBLEM_FILES_UNCHECKED, verdict ? NULL : inconclusive);
-    node_set_log_lost(s->node, verdict >= STORE_LOG_DAMAGED);
+                     status == STORE_LOST ? f->presence.found.text : NULL);
+    node_set_finding(s->node, PROBLEM_FILES_DAMAGED, f->damage.status ? f->damage.text : NULL);
+    node_set_finding(s->node, PROBLEM_FILES_UNCHECKED, status ? NULL : inconclusive);
+    node_set_log_lost(s->node, status >= STORE_LOG_DAMAGED);
 }
 
 void server_files_suspect(struct server *s, bool is_certain)
@@ -121,7 +121,7 @@ void server_files_check_batch(struct server *s)
 {
     const struct store_finding *found = store_batch_finding(s->store);
 
-    if (found->verdict == STORE_LOST) {
+    if (found->status == STORE_LOST) {
         s->files.presence.found = *found;
         s->files.is_presence_outdated = is_busy(&s->files.presence);
         report_findings(s);
@@ -136,7 +136,7 @@ static void finish_presence_check(struct server *s)
     const struct store_finding *found = &f->presence.job.found;
 
     if (!f->is_presence_outdated &&
-        (f->presence.found.verdict != STORE_LOST || found->verdict != STORE_UNCHECKED)) {
+        (f->presence.found.status != STORE_LOST || found->status != STORE_UNCHECKED)) {
         f->presence.found = *found;
     }
     f->is_presence_outdated = false;
@@ -157,7 +157,7 @@ void server_files_note(struct server *s, const struct node_out *out)
  * replace. */
 static bool may_scrub(const struct server *s)
 {
-    return node_checkpointed_to(s->node) && server_files_verdict(s) < STORE_LOG_DAMAGED;
+    return node_checkpointed_to(s->node) && server_files_status(s) < STORE_LOG_DAMAGED;
 }
 
 static mono_ms scrub_due(const struct server_files *f)
@@ -183,19 +183,19 @@ static void end_scrub(struct server *s)
 {
     struct server_files *f = &s->files;
     const struct store_finding *found = &f->scrub.job.found;
-    const bool has_failed = found->verdict == STORE_UNCHECKED;
+    const bool has_failed = found->status == STORE_UNCHECKED;
 
     (void)background_job_close(f->scrub.runner, 0);
     f->scrub.runner = NULL;
     f->scrub.found = *found;
     f->scrub_at = has_failed ? s->now + min_u64(SCRUB_AGAIN_MS, f->scrub_every_ms)
                              : f->scrub_began + f->scrub_every_ms;
-    const raft_index to_drop = found->verdict ? 0 : store_scrub_entry_to_drop(s->store);
-    if (!has_failed && found->verdict > f->damage.verdict) {
+    const raft_index to_drop = found->status ? 0 : store_scrub_entry_to_drop(s->store);
+    if (!has_failed && found->status > f->damage.status) {
         f->damage = *found;
     } else if (to_drop) {
         node_drop_damaged(s->node, to_drop);
-    } else if (!found->verdict) {
+    } else if (!found->status) {
         log_info("store", "read the log and the state from the disk: they are intact",
                  LOG_U64("took_ms", s->now - f->scrub_began));
     }
@@ -209,7 +209,7 @@ static void take_step(struct server *s)
     f->scrub.at = s->now + min_u64(pause_us / 1000 + 1, PAUSE_MS_MAX);
     if (f->scrub.job.is_over) {
         end_scrub(s);
-    } else if (f->scrub.job.found.verdict == STORE_UNCHECKED) {
+    } else if (f->scrub.job.found.status == STORE_UNCHECKED) {
         f->scrub.at = s->now + min_u64(REREAD_MS, f->scrub_every_ms);
     }
 }

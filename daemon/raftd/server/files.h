@@ -62,6 +62,6 @@ void server_files_suspect(struct server *s, bool is_certain);
 
 /* Returns the worst known status of the data files. A check that has failed (STORE_UNCHECKED)
  * counts as STORE_INTACT. */
-enum store_verdict server_files_verdict(const struct server *s);
+enum store_file_status server_files_status(const struct server *s);
 
 #endif

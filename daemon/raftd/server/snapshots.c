@@ -110,7 +110,7 @@ static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
     if (to == s->config->node_id) { /* the node loads the rows that it has just written */
         return server_snapshot_open(s, mark);
     }
-    void *snapshot = server_files_verdict(s) ? NULL : server_snapshot_open(s, mark);
+    void *snapshot = server_files_status(s) ? NULL : server_snapshot_open(s, mark);
 
     if (snapshot) {
         log_notice("raftd",

@@ -263,7 +263,7 @@ static const struct report_member *best_standby(const struct report_status *s,
 
 /* Appends why the leadership does not move to a waiting instance. Returns false and appends nothing
  * if the leader gives no reason. */
-static bool put_verdict(const struct report_status *s, const struct application_row *r,
+static bool put_why_leader_stays(const struct report_status *s, const struct application_row *r,
                         struct buf *out)
 {
     const struct report_member *best = best_standby(s, r);
@@ -304,7 +304,7 @@ static void put_remedy(const struct report_status *s, const struct application_r
                          "with raftctl lock");
     } else if (r->column->is_expected && !is_known(s, r)) {
         buf_put_str(out, ". If its name is wrong, correct [cluster] applications in raftd.conf");
-    } else if (!has_no_instance(s, r) && !put_verdict(s, r, out)) {
+    } else if (!has_no_instance(s, r) && !put_why_leader_stays(s, r, out)) {
         buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
                                     : ". Start it on the leader");
     }
@@ -320,7 +320,7 @@ static void put_summary(const struct report_status *s, const struct application_
     if (r->state == APPLICATION_NOWHERE && r->is_down) {
         put_remedy(s, r, could_move, out);
     } else if (r->is_down) {
-        (void)put_verdict(s, r, out);
+        (void)put_why_leader_stays(s, r, out);
     } else if (r->finishes > 1 && r->column->rank != APPLICATION_TIMED) {
         buf_put_str(out, ". If that is no job, use raftctl exec --name");
     } else if (r->state == APPLICATION_DONE && could_move) {

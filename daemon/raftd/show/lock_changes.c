@@ -63,7 +63,7 @@ static struct lock_log log_of(const struct lock_record *r, struct lock_change *m
 static void put_flaps(struct jw *j, const struct lock_record *r, uint64_t now_ms)
 {
     const struct lock_flaps flaps =
-        r && r->log ? lock_verdict_flaps(r, now_ms) : (struct lock_flaps){0};
+        r && r->log ? lock_analysis_flaps(r, now_ms) : (struct lock_flaps){0};
 
     if (flaps.is_flapping) {
         jw_bool(j, "flapping", true);
@@ -75,13 +75,13 @@ static void put_flaps(struct jw *j, const struct lock_record *r, uint64_t now_ms
 static void open_change(struct jw *j, const struct lock_log *log, const struct lock_change *c,
                         const struct leader_history *leaders)
 {
-    const uint64_t lost_ms = lock_verdict_lost(log, c, leaders);
+    const uint64_t lost_ms = lock_analysis_lost_ms(log, c, leaders);
 
     jw_object(j, NULL);
     jw_u64(j, "at_ms", c->at_ms);
     jw_bool(j, "held", c->fence != 0);
     lock_changes_put_member(j, "member", c->member);
-    jw_str(j, "cause", lock_verdict_word(c));
+    jw_str(j, "cause", lock_analysis_cause_word(c));
     if (lost_ms) {
         jw_u64_or_null(j, "lost_ms", lost_ms != LOCK_HISTORY_NO_GAP, lost_ms);
     }
@@ -111,7 +111,7 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
                        const struct lock_change *c, const struct leader_history *leaders,
                        bool is_privileged)
 {
-    const uint64_t gap_max_ms = lock_verdict_gap_max(log, c, leaders);
+    const uint64_t gap_max_ms = lock_analysis_gap_max(log, c, leaders);
     bool has_gap = gap_max_ms != LOCK_HISTORY_NO_GAP;
     /* A history that 0.9.0 has stored may contain a password. */
     const size_t value_size = password_offset(c->value, c->value_size);
@@ -127,7 +127,7 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
     jw_u64_or_null(j, "fence", c->fence != 0, c->fence);
     lock_changes_put_member(j, "previous", c->previous);
     jw_flag(j, "killed", c->was_killed);
-    lock_verdict_put_reason(c, node_label(node, c->previous).text, &reason);
+    lock_analysis_put_reason(c, node_label(node, c->previous).text, &reason);
     jw_str(j, "reason", buf_str(&reason));
     if (c->failure) {
         cause_put_json(j, "failure", &c->failure->cause, node_label(node, c->previous).text,
@@ -159,7 +159,7 @@ void lock_changes_report(struct buf *out, const struct node *node,
     jw_u64(&j, "now_ms", now_ms);
     jw_u64(&j, "since_ms", log.count ? log.changes[0].at_ms : now_ms);
     jw_bool(&j, "abandoned",
-            r && r->log && lock_verdict_is_abandoned(r, now_ms) &&
+            r && r->log && lock_analysis_is_abandoned(r, now_ms) &&
                 !pauses_find(node_state(node), name).revision);
     lock_put_pause(&j, node, name);
     put_flaps(&j, r, now_ms);

@@ -179,7 +179,7 @@ static void put_free_lock(struct jw *j, const struct lock_view *v, const struct 
     put_name(j, f->name.data, f->name.left);
     jw_u64_or_null(j, "since_ms", r != NULL, r ? r->since_ms : 0);
     jw_flag(j, "since_bound", r && r->cause == LOCK_CAUSE_UNSEEN);
-    jw_str(j, "cause", last ? lock_verdict_word(last) : NULL);
+    jw_str(j, "cause", last ? lock_analysis_cause_word(last) : NULL);
     lock_changes_put_member(j, "previous", last ? last->previous : 0);
     jw_bool(j, "abandoned", f->is_abandoned);
     jw_flag(j, "all_out", f->is_blocked);

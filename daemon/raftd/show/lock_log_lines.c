@@ -31,9 +31,9 @@ static void log_change(void *server, const struct lock_record *r, const struct l
     uint64_t now_ms = mono_wall_ms();
     bool is_newest = c == &r->log->changes[r->log->count - 1];
     bool is_paused = pauses_find(node_state(s->node), cursor_over(r->name, r->name_size)).revision;
-    bool is_bad = lock_verdict_is_failure(c) ||
-                  (is_newest && !is_paused && lock_verdict_is_abandoned(r, now_ms));
-    uint64_t gap_max_ms = lock_verdict_gap_max(r->log, c, &s->leaders);
+    bool is_bad = lock_analysis_is_failure(c) ||
+                  (is_newest && !is_paused && lock_analysis_is_abandoned(r, now_ms));
+    uint64_t gap_max_ms = lock_analysis_gap_max(r->log, c, &s->leaders);
     char gap[TEXT_SIZE] = "", gap_max[TEXT_SIZE] = "", ago[TEXT_SIZE] = "";
     struct buf name = BUF_INIT, why = BUF_INIT;
 
@@ -46,12 +46,12 @@ static void log_change(void *server, const struct lock_record *r, const struct l
     if (now_ms > c->at_ms + LATE_MS) {
         units_duration_text((now_ms - c->at_ms) / 1000 * 1000, ago, sizeof ago);
     }
-    lock_verdict_put_reason(c, node_label(s->node, c->previous).text, &why);
+    lock_analysis_put_reason(c, node_label(s->node, c->previous).text, &why);
     log_write(is_bad ? LOG_WARNING : LOG_NOTICE, "raftd",
               c->fence ? "a lock has a new holder" : "a lock has no holder",
               LOG_STR("lock", text_of(r->name, r->name_size, &name)),
               number_if("member", c->member), LOG_STR("name", node_member_name(s->node, c->member)),
-              number_if("fence", c->fence), LOG_STR("cause", lock_verdict_word(c)),
+              number_if("fence", c->fence), LOG_STR("cause", lock_analysis_cause_word(c)),
               LOG_STR("why", buf_str(&why)), LOG_STR("gap", gap), LOG_STR("gap_max", gap_max),
               LOG_STR("ago", ago), number_if("suppressed", left_out), LOG_END);
     buf_done(&name);

@@ -82,7 +82,7 @@ static void put_health(struct buf *out, const struct metric *m, const struct met
 {
     for (enum health_status h = HEALTH_HEALTHY; h < HEALTH_STATUS_COUNT; h++) {
         buf_printf(out, "%s{status=\"%s\"} %d\n", m->name, health_status_name(h),
-                   v->status.health.verdict.status == h);
+                   v->status.health.result.status == h);
     }
 }
 
@@ -407,7 +407,7 @@ static const struct metric metrics[] = {
     {"raftd_problem", GAUGE, "1 for each problem (status: problems). The subject is empty for the cluster, and for a lock or a job if [http] show_locks is no.", BY(put_problems)},
     {"raftd_problems_left_out", GAUGE, "Problems that have no series, because the list is full.", BY(put_problems_left)},
     {"raftd_health_age_seconds", GAUGE, "Time since the leader's last report on the members; none without a report.", SECONDS(status.health.age_ms, MS)},
-    {"raftd_failures_tolerated", GAUGE, "Voters that may fail, whichever they are, before the quorum is lost.", NUMBER(status.health.verdict.tolerates)},
+    {"raftd_failures_tolerated", GAUGE, "Voters that may fail, whichever they are, before the quorum is lost.", NUMBER(status.health.result.tolerates)},
     {"raftd_voters", GAUGE, "Voters in the membership in force.", NUMBER(status.voters)},
     {"raftd_voters_needed", GAUGE, "Voters that make a quorum.", NUMBER(status.need)},
     {"raftd_voters_reachable", GAUGE, "Voters that answer the leader, itself included; without a leader, those that this node can reach.", NUMBER(status.tally.reachable)},

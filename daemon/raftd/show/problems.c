@@ -16,7 +16,7 @@ static void put_application(const void *status, const struct table_column *colum
 static void note_start(struct server *s, struct report_health *h, struct buf *line)
 {
     h->is_starting = show_is_starting(s) &&
-                     h->verdict.status >= (s->joined_at ? HEALTH_FRAGILE : HEALTH_DEGRADED);
+                     h->result.status >= (s->joined_at ? HEALTH_FRAGILE : HEALTH_DEGRADED);
     if (h->is_starting && !node_awaits_entries(s->node)) {
         buf_put_str(line, "; this node has just started");
     }
@@ -49,7 +49,7 @@ void show_problems(struct server *s, const struct lock_scan *locks, bool shows_l
     out->voters = result.members.voters;
     out->need = result.members.need;
     out->tally = result.members.tally;
-    h->verdict = result.verdict;
+    h->result = result.health;
     h->unlinked = result.unlinked;
     h->is_unsettled = result.is_unsettled;
     h->by = result.members.by;

@@ -81,7 +81,7 @@ struct report_tls {
 };
 
 struct report_health {
-    struct health verdict;
+    struct health result;
     char summary[REPORT_LINE_SIZE];
     uint32_t unlinked; /* as in struct health_facts */
     bool is_unsettled; /* as in struct node_links */

@@ -88,7 +88,7 @@ bool verdict_put_reason(const struct report_members *all, const struct report_me
     return reason != NULL;
 }
 
-void verdict_put(struct jw *j, const struct report_members *all, const struct report_member *m)
+void tone_put_text(struct jw *j, const struct report_members *all, const struct report_member *m)
 {
     struct buf reason = BUF_INIT;
 

@@ -27,7 +27,7 @@ static size_t check(const struct server *s, const struct node_public *p, const c
                             ? reason_or(p, "no leader is known")
                         : node_is_unwritable(s->node, s->now) ? node_unwritable_text
                                                               : NULL;
-    why[CHECK_DISK] = server_files_verdict(s) >= STORE_LOG_DAMAGED ? "the log is lost or damaged"
+    why[CHECK_DISK] = server_files_status(s) >= STORE_LOG_DAMAGED ? "the log is lost or damaged"
                       : s->stalled                                 ? "a log commit is overdue"
                       : s->room == SERVER_ROOM_NONE                ? "space is low"
                                                                    : NULL;

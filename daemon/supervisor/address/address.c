@@ -76,7 +76,7 @@ static struct fitness evaluate_fitness(struct resource *r, struct resource_conte
     const char *why = fails ? r->error.message : why_down(a);
 
     (void)c;
-    return (struct fitness){.verdict = why ? FITNESS_UNFIT : FITNESS_FIT, .why = why};
+    return (struct fitness){.status = why ? FITNESS_UNFIT : FITNESS_FIT, .why = why};
 }
 
 /* ---- Putting and removing ---- */

@@ -127,13 +127,13 @@ static struct fitness evaluate_fitness(struct resource *r, struct resource_conte
 
     (void)c;
     if (!vacancy_is_shunned(&all->vacancy, is_due && end_round(all).address, now)) {
-        return (struct fitness){.verdict = FITNESS_FIT};
+        return (struct fitness){.status = FITNESS_FIT};
     }
     if (is_due) {
         begin_round(all);
         all->probe_at = ctl_deadline(ROUND_MS);
     }
-    return (struct fitness){.verdict = FITNESS_UNFIT, .why = r->error.message};
+    return (struct fitness){.status = FITNESS_UNFIT, .why = r->error.message};
 }
 
 static void start(struct resource *r, struct resource_context *c)

@@ -193,12 +193,12 @@ static void fail(const struct checker *c, const struct outcome *o)
     report(&r);
 }
 
-static void print_progress(struct checker *c, enum check_verdict verdict, const struct outcome *o)
+static void print_progress(struct checker *c, enum check_plan_status status, const struct outcome *o)
 {
     const struct checker_task *t = &c->task;
-    bool is_first = verdict == CHECK_EXCUSED && !c->has_printed_failure;
+    bool is_first = status == CHECK_EXCUSED && !c->has_printed_failure;
 
-    if (verdict == CHECK_SUSPECT && (!t->follows_leader || cannot_run(o))) {
+    if (status == CHECK_SUSPECT && (!t->follows_leader || cannot_run(o))) {
         ctl_warn(t->name, "the check failed (%" PRIu64 " of %" PRIu64 "): %s", c->plan.failures,
                  t->rules.failures, o->why);
     } else if (is_first && cannot_run(o)) {
@@ -207,12 +207,12 @@ static void print_progress(struct checker *c, enum check_verdict verdict, const 
     } else if (is_first && mono_now_ms() >= c->plan.began + SLOW_MS) {
         ctl_note(t->ctl, "raftctl: %s: waiting up to %s until the check passes: %s", t->name,
                  human_duration_text(t->rules.start_ms).text, o->why);
-    } else if (verdict == CHECK_GOOD && c->has_printed_failure) {
+    } else if (status == CHECK_GOOD && c->has_printed_failure) {
         ctl_note(t->ctl, "raftctl: %s: the check passes", t->name);
     } else {
         return;
     }
-    c->has_printed_failure = verdict != CHECK_GOOD;
+    c->has_printed_failure = status != CHECK_GOOD;
 }
 
 /* ---- The process ---- */
@@ -267,9 +267,9 @@ static void check_holder(struct checker *c)
         }
         c->has_message = false;
         const bool had_passed = c->plan.has_passed;
-        const enum check_verdict verdict = check_plan_record_result(&c->plan, o.status == 0);
+        const enum check_plan_status status = check_plan_record_result(&c->plan, o.status == 0);
 
-        if (verdict == CHECK_FAILED && c->plan.failures == c->plan.rules.failures) {
+        if (status == CHECK_FAILED && c->plan.failures == c->plan.rules.failures) {
             fail(c, &o);
             if (!c->task.keeps_daemons) {
                 return;
@@ -278,7 +278,7 @@ static void check_holder(struct checker *c)
         } else if (!had_passed) {
             report_result(c, &o, false);
         }
-        print_progress(c, verdict, &o);
+        print_progress(c, status, &o);
     }
 }
 

@@ -74,10 +74,10 @@ struct resource {
 static inline struct fitness resource_fitness(bool is_fit, const char *why, const char *public_why)
 {
     if (is_fit) {
-        return (struct fitness){.verdict = FITNESS_FIT};
+        return (struct fitness){.status = FITNESS_FIT};
     }
     if (!why[0]) {
-        return (struct fitness){.verdict = FITNESS_UNKNOWN};
+        return (struct fitness){.status = FITNESS_UNKNOWN};
     }
     return (struct fitness){FITNESS_UNFIT, why, public_why};
 }

@@ -155,7 +155,7 @@ static mono_ms fails_at(const struct attach *a)
     return is_timed ? a->away_since + attach_timeout_ms(a) : UINT64_MAX;
 }
 
-enum attach_verdict attach_evaluate(const struct attach *a, mono_ms now)
+enum attach_status attach_evaluate(const struct attach *a, mono_ms now)
 {
     if (a->holds) {
         return a->is_here ? ATTACH_ARRIVED : now < fails_at(a) ? ATTACH_AWAY : ATTACH_FAILED;

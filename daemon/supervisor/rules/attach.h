@@ -15,7 +15,7 @@ extern const struct attach_rules attach_rules_default;
 enum attach_call { ATTACH_NO_CALL, ATTACH_WHERE, ATTACH_MOVE };
 enum attach_answer { ATTACH_NO_ANSWER, ATTACH_HERE, ATTACH_ELSEWHERE };
 
-enum attach_verdict {
+enum attach_status {
     ATTACH_UNKNOWN, /* this status and the next two apply to a standby */
     ATTACH_FIT,
     ATTACH_UNFIT,
@@ -65,7 +65,7 @@ void attach_take(struct attach *a, enum attach_answer answer, mono_ms now);
 
 /* Return the attach status, and the time at which the next step is due. Call both after
  * attach_step(). */
-enum attach_verdict attach_evaluate(const struct attach *a, mono_ms now);
+enum attach_status attach_evaluate(const struct attach *a, mono_ms now);
 mono_ms attach_due(const struct attach *a);
 
 #endif

@@ -36,7 +36,7 @@ uint64_t check_plan_run(struct check_plan *p, uint64_t now)
     return now + p->rules.timeout_ms;
 }
 
-enum check_verdict check_plan_record_result(struct check_plan *p, bool has_passed)
+enum check_plan_status check_plan_record_result(struct check_plan *p, bool has_passed)
 {
     if (has_passed) {
         p->has_passed = true;

@@ -26,7 +26,7 @@ struct check_plan {
     bool has_passed;
 };
 
-enum check_verdict {
+enum check_plan_status {
     CHECK_GOOD,
     CHECK_EXCUSED, /* the check failed while the program is starting */
     CHECK_SUSPECT,
@@ -37,7 +37,7 @@ void check_plan_init(struct check_plan *p, const struct check_rules *rules, uint
 uint64_t check_plan_next_at(const struct check_plan *p);
 /* Records that a check starts now, and returns the time at which the check has to be killed. */
 uint64_t check_plan_run(struct check_plan *p, uint64_t now);
-enum check_verdict check_plan_record_result(struct check_plan *p, bool has_passed);
+enum check_plan_status check_plan_record_result(struct check_plan *p, bool has_passed);
 /* Returns for how many ms the check has been failing (at least 1), or 0 if it has no counted
  * failure. */
 uint32_t check_plan_failing_ms(const struct check_plan *p, uint64_t now);

@@ -62,7 +62,7 @@ static void extend(struct deadline *d, uint64_t remaining_ms)
     d->ends_at = mono_later(ends_at, d->ends_at);
 }
 
-static enum deadline_verdict begin(struct deadline *d, const struct deadline_answer *a,
+static enum deadline_decision begin(struct deadline *d, const struct deadline_answer *a,
                                    uint64_t now)
 {
     d->longest_ms = d->ends_at = 0;
@@ -78,7 +78,7 @@ static enum deadline_verdict begin(struct deadline *d, const struct deadline_ans
     return DEADLINE_BEGINS;
 }
 
-enum deadline_verdict deadline_answered(struct deadline *d, const struct deadline_answer *a,
+enum deadline_decision deadline_answered(struct deadline *d, const struct deadline_answer *a,
                                         uint64_t now)
 {
     bool leads = a->is_leader && a->fence != 0;

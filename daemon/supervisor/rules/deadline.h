@@ -28,7 +28,7 @@ struct deadline_answer {
     uint64_t remaining_ms;
 };
 
-enum deadline_verdict {
+enum deadline_decision {
     DEADLINE_NONE,    /* this node does not lead, or the rest of its lease is too short to start */
     DEADLINE_BEGINS,  /* the program may start */
     DEADLINE_GOES_ON, /* the program may continue */
@@ -63,7 +63,7 @@ void deadline_wake(struct deadline *d);
 void deadline_ask_by(struct deadline *d, uint64_t at); /* keeps an earlier schedule */
 
 void deadline_asked(struct deadline *d, uint64_t now);
-enum deadline_verdict deadline_answered(struct deadline *d, const struct deadline_answer *a,
+enum deadline_decision deadline_answered(struct deadline *d, const struct deadline_answer *a,
                                         uint64_t now);
 /* Ends the pending request without taking a claim from it, and schedules the next request at
  * once. */

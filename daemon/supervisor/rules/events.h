@@ -101,10 +101,10 @@ struct trouble {
 };
 
 /* Whether this host could hold the resources. When results are combined, the highest value wins. */
-enum fitness_verdict { FITNESS_FIT, FITNESS_UNKNOWN, FITNESS_UNFIT };
+enum fitness_status { FITNESS_FIT, FITNESS_UNKNOWN, FITNESS_UNFIT };
 
 struct fitness {
-    enum fitness_verdict verdict;
+    enum fitness_status status;
     const char *why;        /* NULL unless the host is FITNESS_UNFIT */
     const char *public_why; /* as in struct trouble */
 };

@@ -37,26 +37,26 @@ static void take_news(const struct step *x)
     }
 }
 
-static enum deadline_verdict take_claim(const struct step *x)
+static enum deadline_decision take_claim(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
-    const enum deadline_verdict verdict = step_take_claim(x);
+    const enum deadline_decision decision = step_take_claim(x);
 
     x->t->is_asked |= a->is_asked;
     if (a->stop_limit) {
         STEP_PRINT(x->t->stop_limit, "%s", a->stop_limit);
     }
-    if (verdict == DEADLINE_LOST && a->holds) {
+    if (decision == DEADLINE_LOST && a->holds) {
         STEP_PRINT(x->s->where, "this node leads with fence %" PRIu64 " now", a->fence);
-    } else if (verdict == DEADLINE_LOST && a->where) {
+    } else if (decision == DEADLINE_LOST && a->where) {
         STEP_PRINT(x->s->where, "this node: %s", a->where);
     }
-    return verdict;
+    return decision;
 }
 
 /* Handles a refused `hold` by recording the claim as lost: raftd is stopping and renews no claim.
  * The connection stays open for the release. */
-static enum deadline_verdict take_refusal(const struct step *x)
+static enum deadline_decision take_refusal(const struct step *x)
 {
     STEP_PRINT(x->s->where, "%s", x->in->trouble.text);
     deadline_skip_answer(&x->t->deadline);
@@ -64,7 +64,7 @@ static enum deadline_verdict take_refusal(const struct step *x)
     return DEADLINE_LOST;
 }
 
-static bool take(const struct step *x, enum deadline_verdict *out)
+static bool take(const struct step *x, enum deadline_decision *out)
 {
     const struct answer *a = &x->in->answer;
     const bool is_refused = x->in->trouble.code != 0;

@@ -100,7 +100,7 @@ static void ask(const struct step *x)
 
 /* ---- Answers. Each handler returns what the answer means for the claim ---- */
 
-static enum deadline_verdict take_lease(const struct step *x)
+static enum deadline_decision take_lease(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
     uint64_t *ttl_ms = &x->s->settings.ttl_ms;
@@ -118,7 +118,7 @@ static enum deadline_verdict take_lease(const struct step *x)
     return DEADLINE_NONE;
 }
 
-static enum deadline_verdict take_entry(const struct step *x)
+static enum deadline_decision take_entry(const struct step *x)
 {
     standing_record_drain_and_pause(x);
     x->t->entered = x->s->is_drained ? 0 : x->in->answer.revision;
@@ -134,7 +134,7 @@ static mono_ms next_note_at(const struct step *x)
 
 /* Handles the answer to `note-lock`, and schedules the next request. A refusal is ignored, because
  * the status record is only informational. */
-static enum deadline_verdict take_note(const struct step *x)
+static enum deadline_decision take_note(const struct step *x)
 {
     if (!x->in->trouble.code) {
         standing_record_drain_and_pause(x);
@@ -144,7 +144,7 @@ static enum deadline_verdict take_note(const struct step *x)
     return DEADLINE_NONE;
 }
 
-static enum deadline_verdict take_move(const struct step *x)
+static enum deadline_decision take_move(const struct step *x)
 {
     if (x->in->trouble.code) {
         STEP_NOTE(x, "the lock does not move to this member: %s", x->in->trouble.text);
@@ -168,7 +168,7 @@ static void send_new_value(const struct step *x)
 
 /* Handles the answer to storing a new value. After a success it renews at once, because raftd shows
  * the holder as starting until its next renewal. */
-static enum deadline_verdict take_value(const struct step *x)
+static enum deadline_decision take_value(const struct step *x)
 {
     struct tenure *t = x->t;
 
@@ -202,7 +202,7 @@ static void make_way(const struct step *x)
 /* Handles the loss of the lease or key. A holder loses its claim, and a waiting candidate rejoins
  * the queue in last place. The candidate first tries its old lease, because a transfer that skips
  * it removes only its key. */
-static enum deadline_verdict take_loss(const struct step *x, const char *why)
+static enum deadline_decision take_loss(const struct step *x, const char *why)
 {
     struct tenure *t = x->t;
 
@@ -219,7 +219,7 @@ static enum deadline_verdict take_loss(const struct step *x, const char *why)
     return DEADLINE_NONE;
 }
 
-static enum deadline_verdict take_claim(const struct step *x)
+static enum deadline_decision take_claim(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
     struct tenure *t = x->t;
@@ -231,8 +231,8 @@ static enum deadline_verdict take_claim(const struct step *x)
     if (x->s->phase < PHASE_STOPPING) {
         t->deadline.grace_ms = x->s->settings.grace_ms;
     }
-    const enum deadline_verdict verdict = step_take_claim(x);
-    if (verdict == DEADLINE_LOST && !(a->holds && a->fence == t->deadline.fence)) {
+    const enum deadline_decision decision = step_take_claim(x);
+    if (decision == DEADLINE_LOST && !(a->holds && a->fence == t->deadline.fence)) {
         make_way(x);
     }
     if (t->runs && a->holds && a->is_awaited && !t->is_awaited) {
@@ -251,14 +251,14 @@ static enum deadline_verdict take_claim(const struct step *x)
     STEP_PRINT(x->s->where, "%s", a->where);
     standing_take_answer(x);
     send_new_value(x);
-    return verdict;
+    return decision;
 }
 
 /* Handles a message of the `watch-holder` stream by scheduling a request. raftd ends the stream if
  * it has no quorum. The request then opens a new stream soon, because no change of the holder would
  * be noticed until the next renewal. After the deadline no request is sent, so only the stream can
  * report the next holder. */
-static enum deadline_verdict take_news(const struct step *x)
+static enum deadline_decision take_news(const struct step *x)
 {
     const struct deadline *d = &x->t->deadline;
 
@@ -284,9 +284,9 @@ static void take_alarm(const struct step *x)
     deadline_ask_by(&x->t->alarm, is_granted ? 0 : next_note_at(x));
 }
 
-static bool take(const struct step *x, enum deadline_verdict *out)
+static bool take(const struct step *x, enum deadline_decision *out)
 {
-    static enum deadline_verdict (*const takers[])(const struct step *) = {
+    static enum deadline_decision (*const takers[])(const struct step *) = {
         [QUERY_ADD_LEASE] = take_lease, [QUERY_ENTER_LOCK] = take_entry,
         [QUERY_HOLD_LOCK] = take_claim, [QUERY_WATCH_HOLDER] = take_news,
         [QUERY_NOTE_LOCK] = take_note,  [QUERY_MOVE_LOCK] = take_move,

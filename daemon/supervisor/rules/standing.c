@@ -84,7 +84,7 @@ static void reopen_trial_on_recovery(const struct step *x)
         s->trial = TRIAL_FAILED;
     }
     if ((s->trial == TRIAL_FAILED && x->in->has_passed) ||
-        (s->settings.has_ready && x->in->fitness.verdict == FITNESS_UNFIT)) {
+        (s->settings.has_ready && x->in->fitness.status == FITNESS_UNFIT)) {
         standing_open_trial(x);
     }
 }
@@ -107,7 +107,7 @@ static void take_consultation(const struct step *x)
     struct supervisor *s = x->s;
 
     if (s->consulted != s->consultation && x->in->consulted == s->consultation &&
-        x->in->fitness.verdict == FITNESS_FIT) {
+        x->in->fitness.status == FITNESS_FIT) {
         s->consulted = s->consultation;
         x->t->confirmed = x->t->choice;
         deadline_wake(&x->t->deadline);
@@ -136,9 +136,9 @@ struct fitness standing_take_fitness(const struct step *x)
     take_consultation(x);
     s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
     if (s->is_drained) {
-        return (struct fitness){.verdict = FITNESS_UNFIT, .why = standing_why_drained(s)};
+        return (struct fitness){.status = FITNESS_UNFIT, .why = standing_why_drained(s)};
     }
-    if (x->in->fitness.verdict != FITNESS_UNFIT && s->pause.at) {
+    if (x->in->fitness.status != FITNESS_UNFIT && s->pause.at) {
         return (struct fitness){FITNESS_UNFIT, s->unfit, s->public_unfit};
     }
     return x->in->fitness;

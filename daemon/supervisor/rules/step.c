@@ -70,7 +70,7 @@ void step_disconnect(const struct step *x)
     x->s->has_stream = x->t->has_sent_release = false;
 }
 
-enum deadline_verdict step_take_claim(const struct step *x)
+enum deadline_decision step_take_claim(const struct step *x)
 {
     const struct answer *a = &x->in->answer;
     const struct deadline_answer claim = {
@@ -83,9 +83,9 @@ enum deadline_verdict step_take_claim(const struct step *x)
     x->t->term = a->term;
     x->t->node = a->node;
     STEP_PRINT(x->t->cluster_id, "%s", a->cluster_id ? a->cluster_id : "");
-    const enum deadline_verdict verdict = deadline_answered(d, &claim, x->now);
+    const enum deadline_decision decision = deadline_answered(d, &claim, x->now);
     rd_assert(d->ends_at <= ends_at); /* S1 */
-    return verdict;
+    return decision;
 }
 
 void step_print(char *text, size_t size, const char *format, ...)

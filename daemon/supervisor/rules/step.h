@@ -19,7 +19,7 @@ struct step {
 struct claim_kind {
     void (*ask)(const struct step *x); /* sends the next request, and opens the stream if needed */
     /* Handles an EVENT_ANSWER. Returns false if the answer is an error that ends the connection. */
-    bool (*take)(const struct step *x, enum deadline_verdict *out);
+    bool (*take)(const struct step *x, enum deadline_decision *out);
     /* Advances the release, and returns true when it is over. Called when PHASE_RELEASING begins,
      * and after each event in that phase. */
     bool (*release)(const struct step *x);
@@ -37,7 +37,7 @@ void step_connect(const struct step *x);
 void step_disconnect(const struct step *x); /* does nothing if there is no connection */
 /* Applies raftd's answer that grants or denies the claim to the deadline, and returns what the
  * answer means for the program. */
-enum deadline_verdict step_take_claim(const struct step *x);
+enum deadline_decision step_take_claim(const struct step *x);
 
 /* Formats like snprintf(), for a text that may be truncated. */
 void step_print(char *text, size_t size, const char *format, ...)

@@ -188,13 +188,13 @@ static void on_fitness(const struct step *x)
     rd_assert(x->s->phase <= PHASE_WAITING);
     const struct fitness fitness = standing_take_fitness(x);
 
-    if (fitness.verdict == FITNESS_UNFIT &&
+    if (fitness.status == FITNESS_UNFIT &&
         strncmp(fitness.why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
         standing_step_outside(x, fitness.why, fitness.public_why);
         if (x->s->phase == PHASE_WAITING) {
             (void)stop(x);
         }
-    } else if (fitness.verdict == FITNESS_FIT && x->s->phase == PHASE_OUTSIDE) {
+    } else if (fitness.status == FITNESS_FIT && x->s->phase == PHASE_OUTSIDE) {
         x->s->unfit[0] = x->s->where[0] = 0;
         deadline_wake(&x->t->deadline);
         enter(x, PHASE_WAITING);
@@ -284,14 +284,14 @@ static void on_link_down(const struct step *x)
     }
 }
 
-static void take_verdict(const struct step *x, enum deadline_verdict verdict, bool is_shorter)
+static void apply_decision(const struct step *x, enum deadline_decision decision, bool is_shorter)
 {
-    if (verdict == DEADLINE_GOES_ON || is_shorter) {
+    if (decision == DEADLINE_GOES_ON || is_shorter) {
         (void)step_effect(x, EFFECT_DEADLINE);
     }
-    if (verdict == DEADLINE_BEGINS) {
+    if (decision == DEADLINE_BEGINS) {
         enter(x, PHASE_STARTING);
-    } else if (verdict == DEADLINE_LOST) {
+    } else if (decision == DEADLINE_LOST) {
         lose(x, x->s->where);
     }
     if (x->t->deadline.fence && x->t->is_asked && stop(x)) {
@@ -368,13 +368,13 @@ static void on_answer(const struct step *x)
 {
     struct supervisor *s = x->s;
     const struct deadline before = x->t->deadline;
-    enum deadline_verdict verdict = DEADLINE_NONE;
+    enum deadline_decision decision = DEADLINE_NONE;
 
     rd_assert(s->link == LINK_OPEN);
     if (s->phase == PHASE_RELEASING) {
         return;
     }
-    if (!s->settings.kind->take(x, &verdict)) {
+    if (!s->settings.kind->take(x, &decision)) {
         on_link_down(x);
         return;
     }
@@ -383,7 +383,7 @@ static void on_answer(const struct step *x)
         s->has_printed_link_error = false;
         s->retry.last_ms = 0;
     }
-    take_verdict(x, verdict, before.fence && x->t->deadline.ends_at < before.ends_at);
+    apply_decision(x, decision, before.fence && x->t->deadline.ends_at < before.ends_at);
     stop_if_drained_or_unfit(x);
     apply_pause(x);
     decide_after_failed_check(x);

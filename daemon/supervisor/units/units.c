@@ -156,7 +156,7 @@ static void start(struct resource *r, struct resource_context *c)
     u->task.last.is_paused = c->supervisor->tenure.is_paused;
     c->units_resume = false;
     const struct fitness fitness = evaluate_fitness(r, c);
-    if (fitness.verdict != FITNESS_FIT) {
+    if (fitness.status != FITNESS_FIT) {
         fail(r, "", fitness.why ? fitness.why : "it is not known whether the units can start");
         return;
     }
@@ -339,7 +339,7 @@ static int ask_systemd(struct units *u, struct invocation *inv, struct ctl_error
     const struct fitness fitness = unit_report_fitness(&report.status, mono_now_ms());
 
     u->names = report.units;
-    if (fitness.verdict == FITNESS_FIT) {
+    if (fitness.status == FITNESS_FIT) {
         return 0;
     }
     (void)ctl_fail(e, -RD_ENOT_READY, "%s", fitness.why ? fitness.why : UNIT_WHY_NO_ANSWER);

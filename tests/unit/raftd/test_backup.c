@@ -15,7 +15,7 @@ static struct {
     raft_index applied, checkpointed;
     bool is_read; /* the rows on disk were opened */
     bool disk_hangs;
-    enum store_verdict files;
+    enum store_file_status files;
     bool is_from_memory, is_unconfirmed;
     raft_id leader;
     bool is_answered;
@@ -160,7 +160,7 @@ void *server_snapshot_of_memory(struct server *s, struct node_mark *mark)
     return &fake;
 }
 
-enum store_verdict server_files_verdict(const struct server *s)
+enum store_file_status server_files_status(const struct server *s)
 {
     (void)s;
     return fake.files;

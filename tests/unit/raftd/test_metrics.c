@@ -28,7 +28,7 @@ static void fill(struct metrics_view *view)
                                      .state_used_bytes = 90,
                                      .state_max_bytes = 2097152,
                                      .commit = UINT64_MAX - 1};
-    status->health.verdict = (struct health){.status = HEALTH_DEGRADED, .tolerates = 1};
+    status->health.result = (struct health){.status = HEALTH_DEGRADED, .tolerates = 1};
     status->health.age_ms = 120;
     status->members.count = 2;
     status->members.rows[0] =

@@ -105,7 +105,7 @@ static struct report_status sample_leader(void)
         .voters = 3,
         .need = 2,
         .tally = {3, 3, 3},
-        .health = {.verdict = {.status = HEALTH_HEALTHY, .tolerates = 1},
+        .health = {.result = {.status = HEALTH_HEALTHY, .tolerates = 1},
                    .summary = "healthy: 3 voters",
                    .by = 1},
         .disk_state = "ok",
@@ -156,7 +156,7 @@ static void test_status_of_an_unconfigured_node(void **state)
         .store = uuid_of(0x03),
         .public = {.state = NODE_UNCONFIGURED, .contact_ms = UINT64_MAX},
         .disk_state = "stalled",
-        .health = {.verdict = {.status = HEALTH_NOT_MEMBER}, .age_ms = REPORT_UNKNOWN},
+        .health = {.result = {.status = HEALTH_NOT_MEMBER}, .age_ms = REPORT_UNKNOWN},
         .free_bytes = REPORT_UNKNOWN};
     struct buf out = BUF_INIT;
 

@@ -141,14 +141,14 @@ static const char *path_of(const char *name)
     return paths[turn];
 }
 
-static enum store_verdict scrub(void)
+static enum store_file_status scrub(void)
 {
     struct store_finding found;
 
     store_scrub_begin(t.store, &auditor);
     while (!store_scrub_step(t.store, &found)) {
     }
-    return found.verdict;
+    return found.status;
 }
 
 static void flip(const char *name, uint64_t offset, unsigned bit)
@@ -186,7 +186,7 @@ static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
     for (; !store_scrub_step(t.store, &found); steps++) {
         submit(&part);
     }
-    assert_int_equal(found.verdict, STORE_INTACT);
+    assert_int_equal(found.status, STORE_INTACT);
     store_scrub_begin(t.store, &auditor);
     for (uint32_t i = 0; i + 2 < steps; i++) {
         assert_false(store_scrub_step(t.store, &found));
@@ -196,7 +196,7 @@ static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
         .mark = {.at = {.index = ++t.index, .term = 1}, .digest = hash_of(&row)}});
     while (!store_scrub_step(t.store, &found)) {
     }
-    assert_int_equal(found.verdict, STORE_INTACT);
+    assert_int_equal(found.status, STORE_INTACT);
 }
 
 static void a_scrub_follows_the_checkpoints_between_its_steps(void **state)
@@ -217,10 +217,10 @@ static void a_scrub_follows_the_checkpoints_between_its_steps(void **state)
     assert_true(steps > 5 * 5);
 }
 
-static enum store_verdict scrub_with_flip(const char *name, uint64_t offset, unsigned bit)
+static enum store_file_status scrub_with_flip(const char *name, uint64_t offset, unsigned bit)
 {
     flip(name, offset, bit);
-    const enum store_verdict verdict = scrub();
+    const enum store_file_status verdict = scrub();
     flip(name, offset, bit);
     return verdict;
 }
@@ -326,11 +326,11 @@ static void no_flip_ends_the_process(void **state)
 
 /* ---- The look ---- */
 
-static void assert_look(enum store_verdict verdict, const char *words)
+static void assert_look(enum store_file_status verdict, const char *words)
 {
     const struct store_finding found = store_check_files(t.store);
 
-    assert_int_equal(found.verdict, verdict);
+    assert_int_equal(found.status, verdict);
     assert_non_null(strstr(found.text, words));
 }
 

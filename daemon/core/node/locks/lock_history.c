@@ -122,14 +122,14 @@ static void drop_log(struct lock_history *h, struct lock_record *r)
     drop_if_unused(h, r);
 }
 
-/* Returns the threshold of lock_verdict_claim() above which a log is kept regardless of its score.
+/* Returns the threshold of lock_analysis_recency() above which a log is kept regardless of its score.
  * At most LOCK_HISTORY_LATEST logs are above it, including a new log with `new_claim`. */
 static uint64_t highest_void_claim(const struct lock_history *h, uint64_t new_claim)
 {
     uint64_t best[LOCK_HISTORY_LATEST + 1] = {new_claim}; /* the greatest first */
 
     for (uint32_t i = 0; i < h->count; i++) {
-        uint64_t claim = lock_verdict_claim(h->logged[i]);
+        uint64_t claim = lock_analysis_recency(h->logged[i]);
 
         for (uint32_t at = LOCK_HISTORY_LATEST + 1; at-- > 0 && best[at] < claim;) {
             best[at] = at > 0 && best[at - 1] < claim ? best[at - 1] : claim;
@@ -142,7 +142,7 @@ static uint64_t highest_void_claim(const struct lock_history *h, uint64_t new_cl
  * Returns false if no log has a lower score and `r` does not qualify for a reserved slot. */
 static bool make_room(struct lock_history *h, const struct lock_record *r, uint64_t now_ms)
 {
-    uint64_t score = lock_analysis_score(r, now_ms), claim = lock_verdict_claim(r);
+    uint64_t score = lock_analysis_score(r, now_ms), claim = lock_analysis_recency(r);
     uint32_t lowest = 0;
 
     if (h->count < LOCK_HISTORY_NAMES) {
@@ -156,7 +156,7 @@ static bool make_room(struct lock_history *h, const struct lock_record *r, uint6
     h->floor = UINT64_MAX;
     h->floor_until_ms = now_ms + FLOOR_MS;
     for (uint32_t i = 0; i < h->count; i++) {
-        bool stays = lock_verdict_claim(h->logged[i]) > void_claim;
+        bool stays = lock_analysis_recency(h->logged[i]) > void_claim;
         uint64_t other = stays ? UINT64_MAX : lock_analysis_score(h->logged[i], now_ms);
         bool is_younger = h->logged[i]->log->first_ms > h->logged[lowest]->log->first_ms;
 
@@ -243,7 +243,7 @@ static void explain_end(const struct lock_record *r, const struct event *e, stru
     out->cause = (uint8_t)(out->was_killed ? LOCK_END_STOPPED : end);
     if (was_marked(e->state, OWN_EVICTED, r->lease)) {
         out->cause = LOCK_END_EVICTED;
-    } else if (!lock_verdict_is_failure(out) && was_marked(e->state, OWN_ASKED, r->lease)) {
+    } else if (!lock_analysis_is_failure(out) && was_marked(e->state, OWN_ASKED, r->lease)) {
         out->cause = LOCK_END_MOVED;
     }
 }
@@ -379,7 +379,7 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
         begin_log(r, NULL, e->at_ms);
     }
     if (!change.fence) {
-        r->log->is_abandoned = lock_verdict_abandons(r, &change) && !is_run_once(e->state, r);
+        r->log->is_abandoned = lock_analysis_abandons(r, &change) && !is_run_once(e->state, r);
     }
     if (r->fence && has_never_run(r, &r->log->changes[r->log->count - 1], &change)) {
         retract_holder(&r->log->changes[r->log->count - 1], &change);
@@ -392,7 +392,7 @@ static void note_change(struct lock_record *r, const struct event *e, const stru
     append(r->log, &change);
     r->log->unlogged += e->seen_ms != 0;
     r->log->holders += e->seen_ms && change.fence;
-    r->log->failures += e->seen_ms && lock_verdict_is_failure(&change);
+    r->log->failures += e->seen_ms && lock_analysis_is_failure(&change);
 }
 
 /* Finishes an update of a record's log. A log that is new (`had_log` is false) is dropped again

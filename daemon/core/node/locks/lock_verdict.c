@@ -31,12 +31,12 @@ static const struct {
 } causes[LOCK_CAUSES] = {LOCK_CAUSE_WORDS(CAUSE)};
 #undef CAUSE
 
-const char *lock_verdict_word(const struct lock_change *change)
+const char *lock_analysis_cause_word(const struct lock_change *change)
 {
     return causes[change->cause].word;
 }
 
-void lock_verdict_put_reason(const struct lock_change *change, const char *name, struct buf *out)
+void lock_analysis_put_reason(const struct lock_change *change, const char *name, struct buf *out)
 {
     const char *place = change->previous ? causes[change->cause].place : NULL;
     char number[24];
@@ -135,7 +135,7 @@ static uint64_t lost_before(const struct lock_change *end, const struct lock_cha
     return max_u64(min_u64(delay_ms + end->ttl_ms, since(begin_ms, end->at_ms)), end->ttl_ms);
 }
 
-uint64_t lock_verdict_lost(const struct lock_log *log, const struct lock_change *change,
+uint64_t lock_analysis_lost_ms(const struct lock_log *log, const struct lock_change *change,
                            const struct leader_history *leaders)
 {
     const bool ends_holder =
@@ -158,7 +158,7 @@ static bool may_not_have_run(const struct lock_change *end, const struct lock_ch
                (delay_ms == LOCK_HISTORY_NO_GAP ? reach_of(end) : delay_ms + end->ttl_ms);
 }
 
-uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_change *change,
+uint64_t lock_analysis_gap_max(const struct lock_log *log, const struct lock_change *change,
                               const struct leader_history *leaders)
 {
     bool was_free = change->cause == LOCK_CAUSE_ACQUIRED;
@@ -183,14 +183,14 @@ uint64_t lock_verdict_gap_max(const struct lock_log *log, const struct lock_chan
 
 /* ---- Service or job ---- */
 
-bool lock_verdict_is_failure(const struct lock_change *change)
+bool lock_analysis_is_failure(const struct lock_change *change)
 {
     return change->cause == LOCK_END_DIED || change->cause == LOCK_END_EXPIRED ||
            change->cause == LOCK_END_CHECK_FAILED || change->cause == LOCK_END_ADDRESS_TAKEN ||
            change->cause == LOCK_END_ATTACH_TIMEOUT;
 }
 
-uint32_t lock_verdict_attach_timeouts(const struct lock_record *r)
+uint32_t lock_analysis_attach_timeouts(const struct lock_record *r)
 {
     uint32_t count = 0;
 
@@ -225,10 +225,10 @@ static bool is_job(const struct lock_log *log, uint64_t busy_ms)
  * present holder. */
 static bool failed_before(const struct lock_log *log)
 {
-    return log->count > 1 && lock_verdict_is_failure(&log->changes[log->count - 2]);
+    return log->count > 1 && lock_analysis_is_failure(&log->changes[log->count - 2]);
 }
 
-bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change *change)
+bool lock_analysis_abandons(const struct lock_record *r, const struct lock_change *change)
 {
     uint64_t busy_ms = since(r->busy_ms + change->ttl_ms, change->at_ms);
     bool lost_its_lease = r->says_why && change->cause != LOCK_END_DIED;
@@ -247,14 +247,14 @@ bool lock_verdict_abandons(const struct lock_record *r, const struct lock_change
     }
 }
 
-bool lock_verdict_is_abandoned(const struct lock_record *r, uint64_t now_ms)
+bool lock_analysis_is_abandoned(const struct lock_record *r, uint64_t now_ms)
 {
     return !r->fence && r->log->is_abandoned && since(r->since_ms, now_ms) < DAY_MS;
 }
 
-bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms)
+bool lock_analysis_is_visible(const struct lock_record *r, uint64_t now_ms)
 {
-    return r->fence || since(r->since_ms, now_ms) < HOUR_MS || lock_verdict_is_abandoned(r, now_ms);
+    return r->fence || since(r->since_ms, now_ms) < HOUR_MS || lock_analysis_is_abandoned(r, now_ms);
 }
 
 /* Returns the score of a record's log, which is based on how long the lock's name has been in use.
@@ -263,11 +263,11 @@ bool lock_verdict_is_visible(const struct lock_record *r, uint64_t now_ms)
 uint64_t lock_analysis_score(const struct lock_record *r, uint64_t now_ms)
 {
     const struct lock_log *log = r->log;
-    bool is_abandoned = lock_verdict_is_abandoned(r, now_ms);
+    bool is_abandoned = lock_analysis_is_abandoned(r, now_ms);
     bool had_several = log->count > (r->fence ? 1U : 2U) || log->is_cut;
     bool may_flap = log->count >= LOCK_FLAP_FAILURES && since(r->since_ms, now_ms) < LOCK_FLAP_MS;
 
-    if (is_abandoned || (may_flap && lock_verdict_flaps(r, now_ms).is_flapping)) {
+    if (is_abandoned || (may_flap && lock_analysis_flaps(r, now_ms).is_flapping)) {
         return TROUBLE_SCORE + min_u64(since(log->first_ms, now_ms), WEEK_MS);
     }
     if (r->fence || may_flap) {
@@ -285,17 +285,17 @@ uint64_t lock_analysis_score(const struct lock_record *r, uint64_t now_ms)
 
 /* Returns when the lock last lost a holder, or 0, as its rank for the reserved logs. A failure
  * counts as an hour later. */
-uint64_t lock_verdict_claim(const struct lock_record *r)
+uint64_t lock_analysis_recency(const struct lock_record *r)
 {
     const struct lock_change *c = &r->log->changes[r->log->count - 1];
 
     if (c->cause == LOCK_CAUSE_ACQUIRED && r->log->count > 1) {
         c--;
     }
-    return lock_cause_is_end(c->cause) ? c->at_ms + (lock_verdict_is_failure(c) ? HOUR_MS : 0) : 0;
+    return lock_cause_is_end(c->cause) ? c->at_ms + (lock_analysis_is_failure(c) ? HOUR_MS : 0) : 0;
 }
 
-struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_ms)
+struct lock_flaps lock_analysis_flaps(const struct lock_record *r, uint64_t now_ms)
 {
     struct lock_flaps flaps = {0};
 
@@ -306,7 +306,7 @@ struct lock_flaps lock_verdict_flaps(const struct lock_record *r, uint64_t now_m
             break;
         }
         flaps.holders += c->fence != 0;
-        flaps.failures += lock_verdict_is_failure(c);
+        flaps.failures += lock_analysis_is_failure(c);
     }
     flaps.is_flapping = flaps.holders >= LOCK_FLAP_HOLDERS || flaps.failures >= LOCK_FLAP_FAILURES;
     return flaps;

@@ -18,7 +18,7 @@ bool presence_is_shown(uint64_t ttl_ms, uint64_t remaining_ms, uint64_t now)
     return remaining_ms && (ttl_ms > ABSENCE_LIMIT_MS || remaining_ms + now >= ttl_ms);
 }
 
-enum absence_verdict absence_evaluate(struct absence *a, struct presence found, uint64_t now)
+enum absence_status absence_evaluate(struct absence *a, struct presence found, uint64_t now)
 {
     const uint64_t proof_ms = min_u64(found.ttl_ms, ABSENCE_PROOF_MS);
 

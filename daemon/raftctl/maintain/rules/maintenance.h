@@ -47,7 +47,7 @@ struct maintenance_facts {
     bool other_is_drained;  /* another member has a drained candidate */
     bool is_in_queues;       /* this member is back in all lock queues that the record names */
     bool has_successor;          /* another voter has one of this member's applications */
-    enum exec_verdict exec; /* the state of those applications, from duties.h */
+    enum exec_proof_result exec; /* the state of those applications, from duties.h */
     enum maintenance_permit permit;
     enum maintenance_quorum quorum;
     enum maintenance_locks locks;

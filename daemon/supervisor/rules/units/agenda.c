@@ -213,7 +213,7 @@ struct fitness unit_report_fitness(const struct unit_report *last, mono_ms now)
         return (struct fitness){FITNESS_UNFIT, last->why, last->is_stuck ? PUBLIC_WHY_STUCK : NULL};
     }
     if (now >= last->until) {
-        return (struct fitness){.verdict = FITNESS_UNFIT, .why = UNIT_WHY_NO_ANSWER};
+        return (struct fitness){.status = FITNESS_UNFIT, .why = UNIT_WHY_NO_ANSWER};
     }
-    return (struct fitness){.verdict = last->news == UNIT_REPORT_FIT ? FITNESS_FIT : FITNESS_UNKNOWN};
+    return (struct fitness){.status = last->news == UNIT_REPORT_FIT ? FITNESS_FIT : FITNESS_UNKNOWN};
 }

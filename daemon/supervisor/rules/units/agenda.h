@@ -129,7 +129,7 @@ struct unit_machine { /* read-only outside this directory */
     uint32_t rounds;             /* consecutive polls that have found new units */
     char silence[UNIT_WHY_SIZE]; /* why the last poll failed; "" if it succeeded */
     enum unit_action action;
-    bool needs_verdict; /* a standby has yet to evaluate that poll */
+    bool needs_evaluation; /* a standby has yet to evaluate that poll */
     struct installation installation;
 
     struct unit_discovery { /* what is up to date for the current version of the unit group */

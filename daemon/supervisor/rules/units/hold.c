@@ -287,9 +287,9 @@ static bool is_watched(const struct turn *x, const struct slot *s)
 
 /* Evaluates all watched units, and returns the worst status. Only a unit's state shows whether it
  * works, because a start with a false condition also succeeds. */
-static struct life_verdict evaluate_units(const struct turn *x)
+static struct unit_health_status evaluate_units(const struct turn *x)
 {
-    struct life_verdict worst = {0}, verdict;
+    struct unit_health_status worst = {0}, status;
     bool restarts = false;
 
     UNIT_GROUP_EACH (x->t, s) {
@@ -300,15 +300,15 @@ static struct life_verdict evaluate_units(const struct turn *x)
                                          .is_optional = !unit_group_is_named(x->t, s)};
 
         if (is_watched(x, s)) {
-            unit_health_evaluate(&s->life, &s->unit, &rules, x->now, &verdict);
+            unit_health_evaluate(&s->life, &s->unit, &rules, x->now, &status);
         } else if (s->is_start_pending && (unit_group_is_named(x->t, s) || hold_watches(x->t, s))) {
-            verdict = (struct life_verdict){.news = LIFE_AILS, .restarts = true};
-            STEP_PRINT(verdict.why, "%s is starting", s->unit.id);
+            status = (struct unit_health_status){.news = LIFE_AILS, .restarts = true};
+            STEP_PRINT(status.why, "%s is starting", s->unit.id);
         } else {
             continue;
         }
-        restarts |= verdict.restarts;
-        worst = verdict.news > worst.news ? verdict : worst;
+        restarts |= status.restarts;
+        worst = status.news > worst.news ? status : worst;
         if (s->had_processes != s->unit.has_processes) {
             turn_hurry(x);
         }
@@ -317,7 +317,7 @@ static struct life_verdict evaluate_units(const struct turn *x)
     return worst;
 }
 
-static void report(const struct turn *x, const struct life_verdict *v, bool is_started)
+static void report(const struct turn *x, const struct unit_health_status *v, bool is_started)
 {
     struct unit_hold_state *h = &x->a->hold;
 
@@ -346,9 +346,9 @@ static void report(const struct turn *x, const struct life_verdict *v, bool is_s
 static void report_in_pause(const struct turn *x)
 {
     x->a->hold.is_up = true;
-    const struct life_verdict verdict = evaluate_units(x);
+    const struct unit_health_status status = evaluate_units(x);
 
-    turn_report(x, UNIT_REPORT_UP, "%s", verdict.why)->is_paused = true;
+    turn_report(x, UNIT_REPORT_UP, "%s", status.why)->is_paused = true;
 }
 
 /* Does a holder's work after each event: starts the units, and reports their status. A systemd that
@@ -377,9 +377,9 @@ void hold_work(const struct turn *x)
         }
     } else if (!a->hold.has_failed &&
                (a->hold.is_up || (a->is_fresh && a->group.is_open && a->hold.has_reset))) {
-        const struct life_verdict verdict = evaluate_units(x);
+        const struct unit_health_status status = evaluate_units(x);
 
-        report(x, &verdict, is_started);
+        report(x, &status, is_started);
     }
     if (a->hold.is_up && !a->hold.has_failed) {
         (void)discovery_update_gates(x);

@@ -88,7 +88,7 @@ void life_begin(struct life *l, const struct unit *u)
 #define SAY(out, what, ...) ((out)->news = (what), STEP_PRINT((out)->why, __VA_ARGS__))
 
 static void evaluate_down(struct life *l, const struct unit *u, const struct life_rules *rules,
-                       struct life_verdict *out)
+                       struct unit_health_status *out)
 {
     const bool may_idle = rules->is_on_demand && strcmp(u->condition, "no") != 0;
 
@@ -105,7 +105,7 @@ static void evaluate_down(struct life *l, const struct unit *u, const struct lif
 /* Sets `out` to failed if systemd's restarts have not kept the unit up within the timeout. It is
  * called only between runs, so a run that is under way always gets its chance. */
 static void evaluate_restarts(const struct life *l, const struct unit *u,
-                           const struct life_rules *rules, mono_ms now, struct life_verdict *out)
+                           const struct life_rules *rules, mono_ms now, struct unit_health_status *out)
 {
     const uint64_t timeout_ms = max_u64(TIMEOUT_MS, rules->start_ms);
     const mono_ms since = l->crashes >= CRASHES_MAX ? l->crashed_at : l->ended_at;
@@ -117,7 +117,7 @@ static void evaluate_restarts(const struct life *l, const struct unit *u,
 }
 
 static void evaluate_timeouts(const struct life *l, const struct unit *u, const struct life_rules *rules,
-                       mono_ms now, struct life_verdict *out)
+                       mono_ms now, struct unit_health_status *out)
 {
     const uint64_t age_ms = now - l->since;
 
@@ -147,7 +147,7 @@ static bool is_excused(const struct life *l, const struct life_rules *rules, mon
 }
 
 void unit_health_evaluate(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
-                struct life_verdict *out)
+                struct unit_health_status *out)
 {
     static const char *const troubles[LIFE_DOWN + 1] = {[LIFE_STARTS] = "is starting",
                                                         [LIFE_STOPS] = "is stopping",
@@ -156,7 +156,7 @@ void unit_health_evaluate(struct life *l, const struct unit *u, const struct lif
     const bool is_other = l->invocation[0] && strcmp(l->invocation, u->invocation) != 0;
     const bool has_ended = follow(l, u, rules->seen_at, now);
 
-    *out = (struct life_verdict){
+    *out = (struct unit_health_status){
         .restarts = !rules->is_on_demand &&
                     (is_other ||
                      (l->state != LIFE_RUNS && l->state != LIFE_DOWN && l->state != LIFE_FROZEN))};

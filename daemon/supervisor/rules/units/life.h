@@ -44,7 +44,7 @@ struct life_rules {
 
 enum life_news { LIFE_WORKS, LIFE_AILS, LIFE_WAS_STOPPED, LIFE_HAS_FAILED };
 
-struct life_verdict {
+struct unit_health_status {
     enum life_news news;
     bool restarts; /* the unit restarts, so its check needs a new start period */
     char why[UNIT_WHY_SIZE];
@@ -57,6 +57,6 @@ void life_begin(struct life *l, const struct unit *u);
 /* Updates a unit's history, and stores in `out` whether the unit works, is degraded, was stopped or
  * has failed. Call it at least once a second, and after each report from systemd. */
 void unit_health_evaluate(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
-                struct life_verdict *out);
+                struct unit_health_status *out);
 
 #endif

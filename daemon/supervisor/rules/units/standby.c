@@ -92,7 +92,7 @@ void standby_work(const struct turn *x)
         (void)turn_report(x, a->last.news == UNIT_REPORT_FIT ? UNIT_REPORT_FIT : UNIT_REPORT_UNFIT, "%s",
                           a->last.why);
         a->discovery.gated = 0; /* a gate may have been deleted */
-        a->needs_verdict = true;
+        a->needs_evaluation = true;
     } else if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] &&
                (a->last.news != UNIT_REPORT_FIT || x->now >= a->seen_at + unit_poll_timeout_ms(a))) {
         (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", a->silence);
@@ -100,8 +100,8 @@ void standby_work(const struct turn *x)
     if (a->is_fresh && !a->discovery.is_foreign && stop_strays(x, true)) {
         return;
     }
-    if (discovery_update_gates(x) && (a->discovery.is_foreign || !stop_strays(x, false)) && a->needs_verdict) {
-        a->needs_verdict = false;
+    if (discovery_update_gates(x) && (a->discovery.is_foreign || !stop_strays(x, false)) && a->needs_evaluation) {
+        a->needs_evaluation = false;
         report_fitness(x);
     }
 }

@@ -18,14 +18,14 @@ static struct certificate_facts with_left(int64_t left)
                                       .last_ca = {NOW - YEAR, NOW + YEAR}};
 }
 
-static void expect(struct certificate_facts f, struct certificate_verdict wanted)
+static void expect(struct certificate_facts f, struct certificate_status wanted)
 {
-    const struct certificate_verdict v = certificate_evaluate(&f);
+    const struct certificate_status v = certificate_evaluate(&f);
 
     assert_memory_equal(&v, &wanted, sizeof v);
 }
 
-#define EXPECT(f, ...) expect(f, (struct certificate_verdict){__VA_ARGS__})
+#define EXPECT(f, ...) expect(f, (struct certificate_status){__VA_ARGS__})
 
 static void test_the_days_before_the_end(void **state)
 {

@@ -35,7 +35,7 @@ static uint64_t below(uint64_t limit)
 static bool call(uint64_t every, uint64_t time, bool again)
 {
     struct run_times next;
-    const enum period_verdict v = period_evaluate(has_run ? &last : NULL, every, time, &next);
+    const enum period_decision v = period_evaluate(has_run ? &last : NULL, every, time, &next);
     const bool runs = v == PERIOD_DUE || (v == PERIOD_DUE_AGAIN && again);
 
     if (runs || v == PERIOD_OTHER_CLOCK) {

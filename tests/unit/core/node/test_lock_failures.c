@@ -70,7 +70,7 @@ static void test_the_file_keeps_the_newest_causes_of_each_lock(void **state)
     lock_history_encode(&h, &cluster, &file);
     assert_true(file.size <= LOCK_HISTORY_FILE_MAX);
     const struct lock_log *log = restored_log(&file, 'a' + LOCKS - 1);
-    lock_verdict_put_reason(&log->changes[log->count - 1], "web", &text);
+    lock_analysis_put_reason(&log->changes[log->count - 1], "web", &text);
     assert_string_equal(buf_str(&text), "its program ended on web: exit 127");
     assert_null(log->changes[1].failure);
 

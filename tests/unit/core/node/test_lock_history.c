@@ -133,8 +133,8 @@ static const char *changes(const char *name)
         const struct lock_change *c = &log->changes[i];
 
         buf_printf(&text, "%s%d %c %s", i ? ", " : "", (int)c->at_ms,
-                   c->fence ? (char)('0' + c->member) : '-', lock_verdict_word(c));
-        uint64_t most = lock_verdict_gap_max(log, c, &leaders);
+                   c->fence ? (char)('0' + c->member) : '-', lock_analysis_cause_word(c));
+        uint64_t most = lock_analysis_gap_max(log, c, &leaders);
         if (most != LOCK_HISTORY_NO_GAP) {
             buf_printf(&text, " %d+%d", (int)c->gap_ms, (int)(most - c->gap_ms));
         }
@@ -144,7 +144,7 @@ static const char *changes(const char *name)
 
 static bool is_abandoned(const char *name)
 {
-    return lock_verdict_is_abandoned(record(name), now);
+    return lock_analysis_is_abandoned(record(name), now);
 }
 
 static void restart_with(const struct buf *file)
@@ -186,8 +186,8 @@ static void test_each_cause_and_gap(void **state)
     assert_int_equal(record("m")->log->holders, 8);
     assert_int_equal(record("m")->log->failures, 4);
     text.size = 0;
-    lock_verdict_put_reason(&record("m")->log->changes[2], "", &text);
-    lock_verdict_put_reason(&record("m")->log->changes[4], "web", &text);
+    lock_analysis_put_reason(&record("m")->log->changes[2], "", &text);
+    lock_analysis_put_reason(&record("m")->log->changes[4], "web", &text);
     assert_string_equal(buf_str(&text), "the holder died on node 2the lock was moved from web");
 }
 
@@ -202,7 +202,7 @@ static void test_an_evicted_waiter_does_not_run(void **state)
     leave(1, LOCK_END_EXPIRED);
     leave(2, LOCK_END_RELEASED);
     assert_string_equal(changes("m"), "0 1 acquired, 0 2 evicted, 0 3 evicted");
-    lock_verdict_put_reason(&record("m")->log->changes[1], "", &text);
+    lock_analysis_put_reason(&record("m")->log->changes[1], "", &text);
     assert_non_null(strstr(buf_str(&text), "does not run"));
 }
 
@@ -265,7 +265,7 @@ static void test_a_power_cut_leaves_no_bound_and_no_idle_holder(void **state)
     assert_string_equal(changes("m"),
                         "0 1 acquired, 54001 - expired, 54002 - expired, 54003 4 expired");
     text.size = 0;
-    lock_verdict_put_reason(&record("m")->log->changes[2], "web", &text);
+    lock_analysis_put_reason(&record("m")->log->changes[2], "web", &text);
     assert_string_equal(buf_str(&text),
                         "the lease expired on web; that client was next, and never ran");
 }
@@ -332,14 +332,14 @@ static void test_only_a_new_holder_is_a_change(void **state)
 static void test_timeouts_of_a_provider_count_in_a_row(void **state)
 {
     (void)state;
-    assert_int_equal(lock_verdict_attach_timeouts(record("m")), 0);
+    assert_int_equal(lock_analysis_attach_timeouts(record("m")), 0);
     run_for("m", 0, LOCK_END_ATTACH_TIMEOUT);
     run_for("m", 0, LOCK_END_ATTACH_TIMEOUT);
     enter("m", 2);
-    assert_int_equal(lock_verdict_attach_timeouts(record("m")), 2);
+    assert_int_equal(lock_analysis_attach_timeouts(record("m")), 2);
     assert_int_equal(record("m")->log->failures, 2);
     leave(2, LOCK_END_STOPPED);
-    assert_int_equal(lock_verdict_attach_timeouts(record("m")), 0);
+    assert_int_equal(lock_analysis_attach_timeouts(record("m")), 0);
 }
 
 /* ---- Service or job ---- */
@@ -359,7 +359,7 @@ static void test_a_job_is_not_abandoned(void **state)
         run_for("nightly", HOUR, night < 2 ? LOCK_END_RELEASED : LOCK_END_DIED);
         assert_true(is_abandoned("nightly") == (night == 3)); /* the second failure in a row */
     }
-    assert_false(lock_verdict_is_visible(record("nightly"), now));
+    assert_false(lock_analysis_is_visible(record("nightly"), now));
 }
 
 static void test_a_service_is_abandoned_for_a_day(void **state)
@@ -391,9 +391,9 @@ static void test_a_service_is_abandoned_for_a_day(void **state)
     assert_true(is_abandoned("etcd"));
     run_for("alone", MINUTE, LOCK_END_DIED);
     now += DAY - 1;
-    assert_true(is_abandoned("alone") && lock_verdict_is_visible(record("alone"), now));
+    assert_true(is_abandoned("alone") && lock_analysis_is_visible(record("alone"), now));
     now++;
-    assert_false(is_abandoned("alone") || lock_verdict_is_visible(record("alone"), now));
+    assert_false(is_abandoned("alone") || lock_analysis_is_visible(record("alone"), now));
 }
 
 static void test_a_service_that_fails_at_its_start_is_abandoned(void **state)
@@ -421,16 +421,16 @@ static void test_flapping_ends_by_itself(void **state)
 {
     (void)state;
     for (int i = 0; i < LOCK_FLAP_HOLDERS; i++) {
-        assert_false(i > 0 && lock_verdict_flaps(record("busy"), now).is_flapping);
+        assert_false(i > 0 && lock_analysis_flaps(record("busy"), now).is_flapping);
         run_for("busy", 1, LOCK_END_RELEASED);
     }
     for (int i = 0; i < LOCK_FLAP_FAILURES; i++) {
-        assert_false(i > 0 && lock_verdict_flaps(record("sick"), now).is_flapping);
+        assert_false(i > 0 && lock_analysis_flaps(record("sick"), now).is_flapping);
         run_for("sick", 1, LOCK_END_DIED);
     }
-    assert_true(lock_verdict_flaps(record("busy"), now).is_flapping);
-    assert_true(lock_verdict_flaps(record("sick"), now).is_flapping);
-    assert_false(lock_verdict_flaps(record("sick"), now + LOCK_FLAP_MS).is_flapping);
+    assert_true(lock_analysis_flaps(record("busy"), now).is_flapping);
+    assert_true(lock_analysis_flaps(record("sick"), now).is_flapping);
+    assert_false(lock_analysis_flaps(record("sick"), now + LOCK_FLAP_MS).is_flapping);
 }
 
 /* ---- Bounds ---- */
@@ -489,7 +489,7 @@ static void test_a_lock_in_trouble_wins_a_place(void **state)
         }
         run_for(numbered(1000 + i), 1, LOCK_END_RELEASED);
     }
-    assert_true(record("a") && lock_verdict_flaps(record("a"), now).is_flapping);
+    assert_true(record("a") && lock_analysis_flaps(record("a"), now).is_flapping);
     assert_true(record("b") && is_abandoned("b"));
     for (unsigned i = 0; i < 500; i++) {
         run_for(numbered(2000 + i), 1, LOCK_END_DIED);

@@ -27,7 +27,7 @@ static struct state_result result_of(uint64_t n)
                                  .deleted = (uint32_t)n};
 }
 
-static enum window_verdict check(const struct window_set *set, struct request_id id)
+static enum window_decision check(const struct window_set *set, struct request_id id)
 {
     struct state_result unused;
 

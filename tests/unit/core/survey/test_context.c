@@ -79,7 +79,7 @@ static void a_member_that_does_not_return_from_its_maintenance_is_listed(void **
     rig_kill(w.rig, 3);
     run(14 * MINUTE_MS);
     assert_all_list(0, PROBLEM_MEMBER_SILENT, SEVERITY_WARNING);
-    assert_int_equal(w.seen[2].verdict.status, HEALTH_DEGRADED);
+    assert_int_equal(w.seen[2].health.status, HEALTH_DEGRADED);
     run(MINUTE_MS);
     assert_all_list(1, PROBLEM_MEMBER_SILENT, SEVERITY_WARNING);
 }

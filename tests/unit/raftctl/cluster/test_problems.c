@@ -90,8 +90,8 @@ static void status_says_each_sentence_once(void **state)
 static enum tone tone_of(const char *fields)
 {
     json_t *status = parse(fields);
-    const struct health h = verdict_of(status, &out);
-    const enum tone tone = verdict_tone(status, &h);
+    const struct health h = health_from_status(status, &out);
+    const enum tone tone = health_tone(status, &h);
 
     json_decref(status);
     return tone;

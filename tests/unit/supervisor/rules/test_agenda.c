@@ -112,7 +112,7 @@ static void run_event(const char *line, const char *text, struct buf *right)
     if (has(line, "fitness")) {
         const struct fitness f = unit_report_fitness(&w.report, w.now);
 
-        buf_printf(right, "%s[%s%s]", right->size ? ", " : " -> ", verdicts[f.verdict],
+        buf_printf(right, "%s[%s%s]", right->size ? ", " : " -> ", verdicts[f.status],
                    f.why ? f.why : "");
     }
 }

@@ -21,7 +21,7 @@ static void begin(const struct check_rules *rules)
 }
 
 /* Runs the next check. 'y': it passes; 'n': it fails at once; 'h': it hangs. */
-static enum check_verdict check(char result)
+static enum check_plan_status check(char result)
 {
     uint64_t at = check_plan_next_at(&plan);
 

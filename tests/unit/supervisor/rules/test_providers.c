@@ -107,7 +107,7 @@ static void leave(struct world *w, struct host *h)
     h->asked_at = w->now;
 }
 
-static void judge_holder(struct world *w, struct host *h, enum attach_verdict verdict)
+static void judge_holder(struct world *w, struct host *h, enum attach_status verdict)
 {
     const bool is_late = w->now >= h->away_since + w->rules.timeout_ms;
 
@@ -140,7 +140,7 @@ static void run_host(struct world *w, struct host *h)
     if (call) {
         call_provider(w, h, call);
     }
-    const enum attach_verdict verdict = attach_evaluate(&h->attach, w->now);
+    const enum attach_status verdict = attach_evaluate(&h->attach, w->now);
     CHECK(w, attach_due(&h->attach) > w->now || verdict == ATTACH_FAILED);
     if (holds) {
         judge_holder(w, h, verdict);

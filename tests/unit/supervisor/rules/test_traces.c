@@ -86,9 +86,9 @@ static void begin(const char *line)
 static struct fitness fitness_of(const char *line, const char *text)
 {
     if (text) {
-        return (struct fitness){.verdict = FITNESS_UNFIT, .why = text};
+        return (struct fitness){.status = FITNESS_UNFIT, .why = text};
     }
-    return (struct fitness){.verdict = has(line, "unknown") ? FITNESS_UNKNOWN : FITNESS_FIT};
+    return (struct fitness){.status = has(line, "unknown") ? FITNESS_UNKNOWN : FITNESS_FIT};
 }
 
 static struct supervisor_event event_of(const char *line, const char *text)

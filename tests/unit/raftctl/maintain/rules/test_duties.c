@@ -51,10 +51,10 @@ static void lead(uint32_t id)
 }
 
 /* Looks after each half of a second, and returns the last verdict. */
-static enum exec_verdict
-watch(enum exec_verdict (*judge)(struct duties *, const struct duty_facts *), uint32_t looks)
+static enum exec_proof_result
+watch(enum exec_proof_result (*judge)(struct duties *, const struct duty_facts *), uint32_t looks)
 {
-    enum exec_verdict verdict = EXEC_PROVING;
+    enum exec_proof_result verdict = EXEC_PROVING;
 
     while (looks--) {
         facts.now += 500;

@@ -458,7 +458,7 @@ static void m12_the_next_exec_has_to_last(void **state)
     (void)state;
     NEXT(&w, CONFIRM);
     NEXT(&w, LEAVE_OPEN);
-    for (enum exec_verdict v = EXEC_LASTS; v <= EXEC_PROVING; v++) {
+    for (enum exec_proof_result v = EXEC_LASTS; v <= EXEC_PROVING; v++) {
         w = handed_over((struct maintenance){0});
         NEXT(&w, AWAIT_EXEC);
         w.f.exec = v;
@@ -504,10 +504,10 @@ static void m12_a_program_that_ends_everywhere_blocks_nothing(void **state)
 }
 
 /* Looks twice a second for this long, and returns the last verdict. */
-static enum exec_verdict watch(struct exec_proof *p, uint64_t term, bool runs, uint64_t ms)
+static enum exec_proof_result watch(struct exec_proof *p, uint64_t term, bool runs, uint64_t ms)
 {
     struct exec_facts f = {.now = p->last.now, .proof_ms = 5000, .term = term, .runs = runs};
-    enum exec_verdict verdict = exec_proof_evaluate(p, f);
+    enum exec_proof_result verdict = exec_proof_evaluate(p, f);
 
     for (const uint64_t end = f.now + ms; f.now < end;) {
         f.now += 500;
