@@ -11,29 +11,29 @@
 
 #include "config/load.h"
 
-static size_t row(const char *section, const char *key)
+static size_t option_index(const char *section, const char *key)
 {
     return (size_t)(option_find(section, key) - option_table);
 }
 
 static bool is_refused(const struct load *l, const char *section, const char *key)
 {
-    return l->options[row(section, key)].refused;
+    return l->options[option_index(section, key)].refused;
 }
 
 static bool is_given(const struct load *l, const char *section, const char *key)
 {
-    return l->options[row(section, key)].given;
+    return l->options[option_index(section, key)].given;
 }
 
 static struct place place_of(const struct load *l, const char *section, const char *key)
 {
-    return l->options[row(section, key)].place;
+    return l->options[option_index(section, key)].place;
 }
 
 static void set_computed(struct load *l, const char *section, const char *key)
 {
-    l->config.origins[row(section, key)].is_computed = true;
+    l->config.origins[option_index(section, key)].is_computed = true;
 }
 
 struct remedy {
@@ -132,7 +132,7 @@ static void fill_name(struct load *l)
     }
     set_computed(l, "node", "name");
     (void)gethostname(host, sizeof host - 1);
-    if (host[0] == 0 || option_set(&option_table[row("node", "name")], host, c, &ignored)) {
+    if (host[0] == 0 || option_set(&option_table[option_index("node", "name")], host, c, &ignored)) {
         (void)snprintf(c->node_name, sizeof c->node_name, "node%" PRIu32, c->node_id);
     }
     buf_done(&ignored);

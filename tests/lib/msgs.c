@@ -207,12 +207,12 @@ void msgs_copy(const struct peer_msg *from, struct peer_msg *to)
     case PEER_PROGRESS:
         to->progress = mem_dup(from->progress, sizeof *from->progress);
         for (uint32_t i = 0; i < to->progress->members_count; i++) {
-            (void)blob_ref(to->progress->members[i].row);
+            (void)blob_ref(to->progress->members[i].instance_list);
         }
         share_problems(&to->progress->problems);
         break;
     case PEER_PROGRESS_ASK:
-        (void)blob_ref(to->progress_ask.row);
+        (void)blob_ref(to->progress_ask.instance_list);
         share_problems(&to->progress_ask.problems);
         break;
     case PEER_CHANGE:

@@ -133,7 +133,7 @@ static struct node *turn_of(uint32_t h)
 static void tell_leader(uint32_t from)
 {
     const struct node *n = turn_of(from);
-    struct blob *row = applications_row(n);
+    struct blob *row = applications_instance_list(n);
     const struct peer_host host = applications_of_host(n);
 
     hosts_take(turn_of(c->leader), from + 1, host, row);

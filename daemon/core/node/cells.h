@@ -25,7 +25,7 @@ enum {
     PRIORITY_USUAL = 100,
     APPLICATION_NAMES_OF_ANY_USER = 12,
     APPLICATION_NUMBERS_MAX = 8,
-    APPLICATION_ROW_MAX = APPLICATION_NAMES_MAX + 3 * APPLICATION_NUMBERS_MAX + 1,
+    INSTANCE_LIST_MAX = APPLICATION_NAMES_MAX + 3 * APPLICATION_NUMBERS_MAX + 1,
 };
 
 /* What a member reports about itself in addition to its instance list. The struct has no
@@ -281,15 +281,15 @@ struct application_entry { /* an instance list is a blob of these */
     struct instance_facts facts;
 };
 
-static inline uint32_t application_row_count(const struct blob *row)
+static inline uint32_t instance_list_count(const struct blob *list)
 {
-    return row ? row->size / (uint32_t)sizeof(struct application_entry) : 0;
+    return list ? list->size / (uint32_t)sizeof(struct application_entry) : 0;
 }
 
-static inline const struct application_entry *application_row_entry(const struct blob *row,
+static inline const struct application_entry *instance_list_entry(const struct blob *list,
                                                                     uint32_t at)
 {
-    return (const struct application_entry *)(const void *)row->data + at;
+    return (const struct application_entry *)(const void *)list->data + at;
 }
 
 #endif

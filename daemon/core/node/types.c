@@ -48,7 +48,7 @@ void peer_msg_done(struct peer_msg *m)
         break;
     case PEER_PROGRESS:
         for (uint32_t i = 0; m->progress && i < m->progress->members_count; i++) {
-            blob_unref(m->progress->members[i].row);
+            blob_unref(m->progress->members[i].instance_list);
         }
         if (m->progress) {
             problems_done(&m->progress->problems);
@@ -58,7 +58,7 @@ void peer_msg_done(struct peer_msg *m)
         m->progress = NULL;
         break;
     case PEER_PROGRESS_ASK:
-        blob_unref(blob_take(&m->progress_ask.row));
+        blob_unref(blob_take(&m->progress_ask.instance_list));
         problems_done(&m->progress_ask.problems);
         break;
     case PEER_FORWARD_REPLY: /* owns nothing */

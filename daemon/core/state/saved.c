@@ -442,7 +442,7 @@ const char *saved_load(struct state *s, const struct saved_owner *owner, const v
 /* Writes the beginning of the history in a checkpoint or a snapshot: the summary of earlier
  * revisions, and the head. The head records no compaction, because that concerns only this process
  * and its clean stop. */
-static struct writer begin_beside_rows(const struct state *s, struct buf *out)
+static struct writer put_summary_and_head(const struct state *s, struct buf *out)
 {
     struct writer w = {.out = out, .sealed = out->size};
 
@@ -458,7 +458,7 @@ void saved_for_checkpoint(const struct state *s, struct buf *out)
     const struct history *h = s->history;
 
     if (s->level > 1) {
-        struct writer w = begin_beside_rows(s, out);
+        struct writer w = put_summary_and_head(s, out);
 
         (void)put_revisions(&w, h, h->newest, out->size + SAVED_NEWEST_MAX);
         put_summary(&w, &(struct summary){0});
@@ -471,7 +471,7 @@ void saved_for_snapshot(const struct state *s, size_t size_max, struct buf *out)
     const struct history *h = s->history;
 
     if (s->level > 1) {
-        struct writer w = begin_beside_rows(s, out);
+        struct writer w = put_summary_and_head(s, out);
 
         put_rest(&w, h,
                  put_revisions(&w, h, h->oldest, size_max - SAVED_SUMMARY_MAX - SAVED_REMAINS_MAX));

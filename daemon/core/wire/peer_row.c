@@ -3,10 +3,10 @@
 #include "base/check.h"
 #include "core/wire/peer_internal.h"
 
-struct row_memory {
+struct instances_memory {
     Raftd__Peer__Row row;
-    Raftd__Peer__Cell cells[APPLICATION_ROW_MAX], *pointers[APPLICATION_ROW_MAX];
-    uint8_t facts[APPLICATION_ROW_MAX][INSTANCE_ENCODED_MAX];
+    Raftd__Peer__Cell cells[INSTANCE_LIST_MAX], *pointers[INSTANCE_LIST_MAX];
+    uint8_t facts[INSTANCE_LIST_MAX][INSTANCE_ENCODED_MAX];
 };
 
 /* Encodes the status of one instance. Ages are sent plus 1, so that APPLICATION_NEVER becomes 0. */
@@ -37,20 +37,20 @@ static void instance_status_encode(const struct application_entry *e, Raftd__Pee
     m->pid = e->status.pid;
 }
 
-Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
+Raftd__Peer__Row *peer_instances_encode(const struct blob *row, size_t *room)
 {
     if (!row) {
         return NULL;
     }
-    struct row_memory *m = mem_alloc(sizeof *m);
+    struct instances_memory *m = mem_alloc(sizeof *m);
 
     raftd__peer__row__init(&m->row);
     m->row.cells = m->pointers;
-    m->row.n_cells = application_row_count(row);
-    rd_assert(m->row.n_cells <= APPLICATION_ROW_MAX);
+    m->row.n_cells = instance_list_count(row);
+    rd_assert(m->row.n_cells <= INSTANCE_LIST_MAX);
     for (uint32_t i = 0; i < m->row.n_cells; i++) {
         m->pointers[i] = &m->cells[i];
-        instance_status_encode(application_row_entry(row, i), &m->cells[i]);
+        instance_status_encode(instance_list_entry(row, i), &m->cells[i]);
     }
     const size_t size = raftd__peer__row__get_packed_size(&m->row);
     if (size > *room) {
@@ -61,14 +61,14 @@ Raftd__Peer__Row *peer_row_encode(const struct blob *row, size_t *room)
     return &m->row;
 }
 
-void peer_row_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *room)
+void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *room)
 {
     enum { FIELD_BYTES = 6 }; /* tag, size, and growth of the two enclosing sizes */
-    struct row_memory *m = (void *)message;
+    struct instances_memory *m = (void *)message;
     struct buf bytes = BUF_INIT;
 
     for (uint32_t i = 0; m && i < m->row.n_cells; i++) {
-        const struct instance_facts *facts = &application_row_entry(row, i)->facts;
+        const struct instance_facts *facts = &instance_list_entry(row, i)->facts;
 
         bytes.size = 0;
         instance_encode(facts, &bytes);
@@ -117,12 +117,12 @@ static void instance_status_decode(const Raftd__Peer__Cell *m, struct applicatio
     e->facts = instance_decode(cursor_over(m->facts.data, m->facts.len));
 }
 
-struct blob *peer_row_decode(const Raftd__Peer__Row *m)
+struct blob *peer_instances_decode(const Raftd__Peer__Row *m)
 {
-    struct application_entry row[APPLICATION_ROW_MAX];
+    struct application_entry row[INSTANCE_LIST_MAX];
     uint32_t count = 0;
 
-    for (size_t i = 0; m && i < m->n_cells && count < APPLICATION_ROW_MAX; i++) {
+    for (size_t i = 0; m && i < m->n_cells && count < INSTANCE_LIST_MAX; i++) {
         if (is_known(m->cells[i])) {
             instance_status_decode(m->cells[i], &row[count++]);
         }

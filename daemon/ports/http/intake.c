@@ -81,11 +81,11 @@ static void give_up(struct http_conn *c, enum http_problem problem)
  * so no number of names or hosts can fill the log. */
 void http_log_wrong_secret(const struct http_conn *c, const char *user)
 {
-    uint64_t row = user ? log_limit_key(0, user, 0) % (LOG_LIMIT_ROWS - 1) + 1 : LOG_LIMIT_ROWS;
+    uint64_t limit_key = user ? log_limit_key(0, user, 0) % (LOG_LIMIT_ROWS - 1) + 1 : LOG_LIMIT_ROWS;
     char peer[SOCKET_TEXT_SIZE];
     uint32_t suppressed;
 
-    if (c && log_limit_allows(&c->http->secrets_limit, row, mono_now_ms(), &suppressed)) {
+    if (c && log_limit_allows(&c->http->secrets_limit, limit_key, mono_now_ms(), &suppressed)) {
         socket_peer(c->fd, peer, NULL);
         log_warning("api", "a client has sent a wrong secret or token",
                     LOG_STR("user", user ? user : "(unknown)"), LOG_STR("address", peer),

@@ -78,7 +78,7 @@ void server_address_review(struct server *s)
 enum { POLL_MS = 2000 };
 
 /* The key under which the address book keeps the `advertise` address, if this host has had it. */
-static const struct host_port own_row = {"advertise.invalid", 1};
+static const struct host_port advertised_key = {"advertise.invalid", 1};
 
 /* Returns true if the host used to have the advertised address and no longer has it. Behind NAT or
  * in a container, the host has never had it. What an earlier process has seen is no proof, because
@@ -87,18 +87,18 @@ static const struct host_port own_row = {"advertise.invalid", 1};
 static bool has_lost_advertised(struct server *s, const struct address_list *advertised)
 {
     const enum listener_presence presence = listener_presence_of(advertised->items);
-    const struct address_list known = address_book_get(&s->book, &own_row);
+    const struct address_list known = address_book_get(&s->book, &advertised_key);
     const bool is_known = address_list_has(&known, advertised->items);
 
     s->address.had_advertised |= presence == LISTENER_PRESENT;
     if (presence == LISTENER_PRESENT && !is_known) {
-        address_book_put(&s->book, &own_row, advertised);
+        address_book_put(&s->book, &advertised_key, advertised);
     }
     if (presence != LISTENER_ABSENT || s->address.had_advertised) {
         return presence == LISTENER_ABSENT;
     }
     if (is_known && net_is_dialled(s->net)) {
-        address_book_put(&s->book, &own_row, &(struct address_list){0});
+        address_book_put(&s->book, &advertised_key, &(struct address_list){0});
         return false;
     }
     return is_known && raft_membership(node_raft(s->node))->members_count > 1;
@@ -123,7 +123,7 @@ static void put_lost(struct server *s, struct buf *out)
     struct host_port own;
 
     if (units_parse_host_port(advertise, &own) == 0 && !units_is_loopback(advertise) &&
-        address_list_resolve(&advertised, own.host, own_row.port, AI_NUMERICHOST) == 0 &&
+        address_list_resolve(&advertised, own.host, advertised_key.port, AI_NUMERICHOST) == 0 &&
         has_lost_advertised(s, &advertised)) {
         buf_printf(out, "its host no longer has the address %s, which it advertises", own.host);
     } else if (has_lost_bound(s)) {

@@ -75,7 +75,7 @@ static bool lacks_application(const struct node *n, raft_id voter, raft_id learn
 {
     const struct application_table *t = node_applications(n);
     const uint32_t place = table_place_of(t, voter);
-    const bool is_known = place < t->members_count && t->members[place].has_row;
+    const bool is_known = place < t->members_count && t->members[place].has_instance_list;
 
     TABLE_EACH (a, t) {
         const struct instance_status *old = &a->on[place], *own = table_status_on(t, a, learner);

@@ -14,7 +14,7 @@ enum { HOSTS_SOURCES = 8 };
 struct reported_host {
     raft_id id; /* 0 if this slot is free */
     struct peer_host host;
-    struct blob *row;     /* its instance list (one reference); NULL if not reported */
+    struct blob *instance_list;     /* its instance list (one reference); NULL if not reported */
     mono_ms at;           /* when `host` and `row` were reported */
     raft_term term;       /* the term that this node led at that time; 0 if it did not lead */
     mono_ms steady_since; /* since when, in that term, it has asked in time and could write */
@@ -38,7 +38,7 @@ void hosts_free(struct node *n); /* Frees the stored instance lists of all membe
 struct reported_host hosts_reported(const struct node *n, raft_id id);
 /* Returns a new reference to a member's instance list, with the ages brought up to date, or NULL if
  * the member has reported none. */
-struct blob *hosts_row(const struct node *n, raft_id id);
+struct blob *hosts_instance_list(const struct node *n, raft_id id);
 /* Brings the application table up to date. Call it before the table is read, and before a handover
  * begins. */
 void hosts_turn(struct node *n);

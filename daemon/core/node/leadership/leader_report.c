@@ -68,7 +68,7 @@ static void fill_row(const struct node *n, const struct raft_view *view, raft_id
     out->members[at].ability = raft_ability_to_store(n->raft, id, n->now);
     out->members[at].links = link_reports_of(n, id);
     out->members[at].host = node_member_host(n, id);
-    out->members[at].row = hosts_row(n, id);
+    out->members[at].instance_list = hosts_instance_list(n, id);
     out->members[at].drops = drops_of(n, id);
     out->members[at].id = id;
     out->members_count++;
@@ -83,7 +83,7 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
         return NULL;
     }
     link_reports_take(n, from, &ask->links);
-    hosts_take(n, from, ask->host, ask->row);
+    hosts_take(n, from, ask->host, ask->instance_list);
     findings_take(n, from, &ask->problems, false);
     hosts_turn(n);
     const struct raft_view view = view_of(n);
@@ -147,12 +147,12 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
         n->report.received_at = n->now;
         findings_take(n, from, &p->problems, true);
         for (uint32_t i = 0; i < p->members_count; i++) {
-            n->report.received.members[i].row = NULL; /* the message owns it */
+            n->report.received.members[i].instance_list = NULL; /* the message owns it */
             contact_record_report(n, p, i);
             drops_take(n, p->members[i].id, &p->members[i].drops);
             if (p->members[i].id != n->config.raft.id) {
                 link_reports_take(n, p->members[i].id, &p->members[i].links);
-                hosts_take(n, p->members[i].id, p->members[i].host, p->members[i].row);
+                hosts_take(n, p->members[i].id, p->members[i].host, p->members[i].instance_list);
             }
         }
     }
@@ -231,7 +231,7 @@ static void ask(struct node *n, raft_id leader, raft_term term)
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
             .progress_ask = {n->report.round, link_reports_own(n, report_from_leader(n, n->now)),
-                             applications_of_host(n), applications_row(n), findings_to_report(n)}};
+                             applications_of_host(n), applications_instance_list(n), findings_to_report(n)}};
     }
 }
 

@@ -337,7 +337,7 @@ static void sample_progress(struct prng *p, struct peer_progress *out)
         out->members[i].silent_ms = sample_number(p);
         out->members[i].links = sample_links(p);
         out->members[i].host = sample_host(p);
-        out->members[i].row = sample_row(p, 2);
+        out->members[i].instance_list = sample_row(p, 2);
         out->members[i].drops = (struct peer_drops){i % 2, i % 4, {UINT32_MAX, 0, i}};
         out->members[i].verdict =
             (struct peer_verdict){(enum voter_verdict)prng_range(p, 0, VOTER_VERDICTS),
@@ -375,7 +375,7 @@ void sample_peer(struct prng *p, enum peer_msg_type type, struct peer_msg *out)
         out->progress_ask.seq = number_from(p, 1);
         out->progress_ask.links = sample_links(p);
         out->progress_ask.host = sample_host(p);
-        out->progress_ask.row = sample_row(p, APPLICATION_ROW_MAX);
+        out->progress_ask.instance_list = sample_row(p, INSTANCE_LIST_MAX);
         out->progress_ask.problems = sample_problems(p);
         return;
     case PEER_PROGRESS:
@@ -536,7 +536,7 @@ static void assert_progress_equal(const struct peer_progress *a, const struct pe
         assert_int_equal(a->members[i].disk, b->members[i].disk);
         assert_memory_equal(&a->members[i].links, &b->members[i].links, sizeof(struct peer_links));
         assert_memory_equal(&a->members[i].host, &b->members[i].host, sizeof(struct peer_host));
-        assert_row_equal(a->members[i].row, b->members[i].row);
+        assert_row_equal(a->members[i].instance_list, b->members[i].instance_list);
         assert_int_equal(a->members[i].drops.is_out, b->members[i].drops.is_out);
         assert_int_equal(a->members[i].drops.count, b->members[i].drops.count);
         assert_memory_equal(a->members[i].drops.ages_ms, b->members[i].drops.ages_ms,
@@ -624,7 +624,7 @@ void assert_peer_equal(const struct peer_msg *a, const struct peer_msg *b)
         assert_memory_equal(&a->progress_ask.links, &b->progress_ask.links,
                             sizeof(struct peer_links));
         assert_memory_equal(&a->progress_ask.host, &b->progress_ask.host, sizeof(struct peer_host));
-        assert_row_equal(a->progress_ask.row, b->progress_ask.row);
+        assert_row_equal(a->progress_ask.instance_list, b->progress_ask.instance_list);
         assert_problems_equal(&a->progress_ask.problems, &b->progress_ask.problems);
         return;
     case PEER_PROGRESS:

@@ -62,7 +62,7 @@ static void sample_entry(struct prng *p, struct application_entry *e)
 
 struct blob *sample_row(struct prng *p, uint32_t cells_max)
 {
-    struct application_entry row[APPLICATION_ROW_MAX];
+    struct application_entry row[INSTANCE_LIST_MAX];
     const uint64_t count = prng_range(p, 0, cells_max + 1);
 
     for (uint32_t i = 0; i < count; i++) {
@@ -74,9 +74,9 @@ struct blob *sample_row(struct prng *p, uint32_t cells_max)
 void assert_row_equal(const struct blob *a, const struct blob *b)
 {
     assert_int_equal(a != NULL, b != NULL);
-    assert_int_equal(application_row_count(a), application_row_count(b));
-    for (uint32_t i = 0; i < application_row_count(a); i++) {
-        assert_memory_equal(application_row_entry(a, i), application_row_entry(b, i),
+    assert_int_equal(instance_list_count(a), instance_list_count(b));
+    for (uint32_t i = 0; i < instance_list_count(a); i++) {
+        assert_memory_equal(instance_list_entry(a, i), instance_list_entry(b, i),
                             sizeof(struct application_entry));
     }
 }

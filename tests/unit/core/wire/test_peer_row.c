@@ -29,7 +29,7 @@ static void test_round_trip(void **arg)
 /* The number of cells that are kept of a row with so many equal ones. */
 static uint32_t kept(size_t count, uint32_t kind, uint32_t number, char letter, size_t name_size)
 {
-    Raftd__Peer__Cell cell = RAFTD__PEER__CELL__INIT, *cells[APPLICATION_ROW_MAX + 1];
+    Raftd__Peer__Cell cell = RAFTD__PEER__CELL__INIT, *cells[INSTANCE_LIST_MAX + 1];
     Raftd__Peer__Row m = RAFTD__PEER__ROW__INIT;
     uint8_t name[APPLICATION_NAME_SIZE];
 
@@ -41,10 +41,10 @@ static uint32_t kept(size_t count, uint32_t kind, uint32_t number, char letter, 
     for (m.cells = cells; m.n_cells < count; m.n_cells++) {
         cells[m.n_cells] = &cell;
     }
-    struct blob *row = peer_row_decode(&m);
-    const uint32_t found = application_row_count(row);
+    struct blob *row = peer_instances_decode(&m);
+    const uint32_t found = instance_list_count(row);
     assert_non_null(row);
-    assert_true(!found || application_row_entry(row, 0)->status.cause == HANDOVER_REASON_STOPPED);
+    assert_true(!found || instance_list_entry(row, 0)->status.cause == HANDOVER_REASON_STOPPED);
     blob_unref(row);
     return found;
 }
@@ -52,7 +52,7 @@ static uint32_t kept(size_t count, uint32_t kind, uint32_t number, char letter, 
 static void test_cells_beyond_the_limits_are_left_out(void **arg)
 {
     (void)arg;
-    assert_int_equal(kept(APPLICATION_ROW_MAX + 1, KIND_EXEC, 0, 0, 0), APPLICATION_ROW_MAX);
+    assert_int_equal(kept(INSTANCE_LIST_MAX + 1, KIND_EXEC, 0, 0, 0), INSTANCE_LIST_MAX);
     assert_int_equal(kept(1, KIND_EXEC, APPLICATION_NUMBERS_MAX - 1, 0, 0), 1);
     assert_int_equal(kept(1, KIND_EXEC, APPLICATION_NUMBERS_MAX, 0, 0), 0);
     assert_int_equal(kept(1, KIND_EXEC, 0, 'a', 1), 0);
@@ -69,7 +69,7 @@ static void test_cells_beyond_the_limits_are_left_out(void **arg)
 
 static struct blob *row_of(uint32_t count, size_t name_size)
 {
-    struct application_entry row[APPLICATION_ROW_MAX];
+    struct application_entry row[INSTANCE_LIST_MAX];
 
     for (uint32_t i = 0; i < count; i++) {
         row[i] = (struct application_entry){
@@ -89,7 +89,7 @@ static struct peer_msg report_with(struct blob *row)
     p->members_count = RAFT_MEMBERS_MAX;
     for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         p->members[i].id = i + 1;
-        p->members[i].row = blob_ref(row);
+        p->members[i].instance_list = blob_ref(row);
     }
     return (struct peer_msg){.type = PEER_PROGRESS, .progress = p};
 }
@@ -118,10 +118,10 @@ static void test_rows_that_do_not_fit_leave_the_counts(void **arg)
     peer_encode(&msg, &b);
     const struct frame f = sample_frame(&b, 0);
     assert_int_equal(peer_decode(&f, &out), 0);
-    assert_non_null(out.progress->members[RAFT_VOTERS_MAX - 1].row);
-    assert_null(out.progress->members[RAFT_MEMBERS_MAX - 1].row);
+    assert_non_null(out.progress->members[RAFT_VOTERS_MAX - 1].instance_list);
+    assert_null(out.progress->members[RAFT_MEMBERS_MAX - 1].instance_list);
     for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        blob_unref(out.progress->members[i].row ? NULL : blob_take(&msg.progress->members[i].row));
+        blob_unref(out.progress->members[i].instance_list ? NULL : blob_take(&msg.progress->members[i].instance_list));
     }
     assert_peer_equal(&msg, &out);
     peer_msg_done(&out);
@@ -149,10 +149,10 @@ static void test_facts_take_only_the_room_that_the_rows_leave(void **arg)
     peer_encode(&msg, &b);
     const struct frame f = sample_frame(&b, 0);
     assert_int_equal(peer_decode(&f, &out), 0);
-    assert_row_equal(out.progress->members[0].row, row);
-    const struct blob *last = out.progress->members[RAFT_MEMBERS_MAX - 1].row;
-    assert_int_equal(application_row_count(last), APPLICATION_NAMES_MAX);
-    assert_int_equal(application_row_entry(last, 0)->facts.cause.code, CAUSE_NONE);
+    assert_row_equal(out.progress->members[0].instance_list, row);
+    const struct blob *last = out.progress->members[RAFT_MEMBERS_MAX - 1].instance_list;
+    assert_int_equal(instance_list_count(last), APPLICATION_NAMES_MAX);
+    assert_int_equal(instance_list_entry(last, 0)->facts.cause.code, CAUSE_NONE);
     peer_msg_done(&out);
     peer_msg_done(&msg);
     blob_unref(row);
@@ -161,9 +161,9 @@ static void test_facts_take_only_the_room_that_the_rows_leave(void **arg)
 
 static void test_the_longest_row_fits_a_question(void **arg)
 {
-    struct blob *row = row_of(APPLICATION_ROW_MAX, APPLICATION_NAME_SIZE - 1);
+    struct blob *row = row_of(INSTANCE_LIST_MAX, APPLICATION_NAME_SIZE - 1);
     struct peer_msg msg = {.type = PEER_PROGRESS_ASK,
-                           .progress_ask = {.seq = 1, .row = blob_ref(row)}};
+                           .progress_ask = {.seq = 1, .instance_list = blob_ref(row)}};
     struct buf b = BUF_INIT;
 
     (void)arg;
@@ -180,7 +180,7 @@ static void test_many_short_cells_are_unpacked(void **arg)
     struct buf b = BUF_INIT;
 
     (void)arg;
-    for (uint32_t count = 0; count <= APPLICATION_ROW_MAX - APPLICATION_NAMES_MAX; count++) {
+    for (uint32_t count = 0; count <= INSTANCE_LIST_MAX - APPLICATION_NAMES_MAX; count++) {
         struct blob *row = row_of(count, 0);
         struct peer_msg msg = report_with(row);
 
