@@ -69,20 +69,20 @@ static const char *find_close(const char *text, const struct quotes *q, bool esc
 
 /* ---- Comments ---- */
 
-static bool is_mark(char c)
+static bool is_comment_char(char c)
 {
     return c == '#' || c == ';';
 }
 
-/* Returns true if the '#' or ';' at `mark`, which follows a blank, begins a comment. In a text,
+/* Returns true if the '#' or ';' at `sign`, which follows a blank, begins a comment. In a text,
  * "#1" may belong to the value. */
-static bool begins_comment(const char *mark, unsigned how)
+static bool begins_comment(const char *sign, unsigned how)
 {
-    if (!(how & TYPED_TEXT) || (*mark == ';' && !(how & TYPED_ARGUMENT))) {
+    if (!(how & TYPED_TEXT) || (*sign == ';' && !(how & TYPED_ARGUMENT))) {
         return true;
     }
-    mark += strspn(mark, mark[0] == '#' ? "#" : ";");
-    return *mark == 0 || typed_blank(mark);
+    sign += strspn(sign, sign[0] == '#' ? "#" : ";");
+    return *sign == 0 || typed_blank(sign);
 }
 
 /* Returns the length of the quoted piece that begins at `at`, or 1 if none begins there. */
@@ -130,7 +130,7 @@ static struct reading read_bare(const char *text, unsigned how)
 
     for (const char *at = text; *at;) {
         size_t blank = typed_blank(at);
-        if (after_blank && is_mark(*at)) {
+        if (after_blank && is_comment_char(*at)) {
             if (begins_comment(at, how)) {
                 break;
             }
@@ -152,7 +152,7 @@ static bool is_end(const char *rest, unsigned how)
 {
     const char *text = typed_skip_blanks(rest);
 
-    return *text == 0 || (is_mark(*text) && (text > rest || begins_comment(text, how)));
+    return *text == 0 || (is_comment_char(*text) && (text > rest || begins_comment(text, how)));
 }
 
 /* Finds the value in typed text, quoted or not. A blank at the beginning of `text` becomes part of

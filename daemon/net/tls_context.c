@@ -78,15 +78,15 @@ static int file_digest(const char *path, uint64_t *digest, struct buf *why)
 static int check_finished(const char *cert, struct buf *why)
 {
     const char *slash = strrchr(cert, '/');
-    struct buf mark = BUF_INIT;
+    struct buf flag_path = BUF_INIT;
 
-    buf_printf(&mark, "%.*s" TLS_UNFINISHED, slash ? (int)(slash - cert) + 1 : 0, cert);
-    const bool exists = access(buf_str(&mark), F_OK) == 0;
+    buf_printf(&flag_path, "%.*s" TLS_UNFINISHED, slash ? (int)(slash - cert) + 1 : 0, cert);
+    const bool exists = access(buf_str(&flag_path), F_OK) == 0;
     if (exists) {
         buf_printf(why, "%s exists: raftctl init or join was interrupted. Repeat that command",
-                   buf_str(&mark));
+                   buf_str(&flag_path));
     }
-    buf_done(&mark);
+    buf_done(&flag_path);
     return exists ? -RD_ECONFIG : 0;
 }
 

@@ -408,7 +408,7 @@ static int forget_state(struct store_files *f, MDB_txn *txn, const struct store_
                         struct store_contents *c)
 {
     MDB_val value;
-    int rc = store_env_get(&f->state, txn, STORE_NAME_MARK, &value);
+    int rc = store_env_get(&f->state, txn, STORE_NAME_APPLIED, &value);
 
     if (rc == 0) { /* state/ has rows, so log/ has lost entries */
         return refuse_id(f, config, c);

@@ -17,19 +17,19 @@ struct store_offline {
     struct store_rows rows;
     bool has_rows;
     struct blob *membership; /* the newest */
-    raft_term mark_term;     /* of the last applied entry; 0 if that entry is not in the log */
-    uint64_t mark_chain;
+    raft_term applied_term;     /* of the last applied entry; 0 if that entry is not in the log */
+    uint64_t applied_chain;
     bool is_new_base; /* the log begins after a newer snapshot, not where its record says */
     struct store_found found;
 };
 
 /* ---- The log ---- */
 
-static void meet_mark(struct store_offline *o, raft_index index, raft_term term, uint64_t chain)
+static void record_if_applied(struct store_offline *o, raft_index index, raft_term term, uint64_t chain)
 {
-    if (index == o->found.mark.at.index) {
-        o->mark_term = term;
-        o->mark_chain = chain;
+    if (index == o->found.applied.at.index) {
+        o->applied_term = term;
+        o->applied_chain = chain;
     }
 }
 
@@ -48,7 +48,7 @@ static int add_entry(void *arg, const struct raft_entry *entry)
     f->last_term = entry->term;
     f->last_chain = entry->chain;
     f->entries_bytes += entry->data ? entry->data->size : 0;
-    meet_mark(o, entry->index, entry->term, entry->chain);
+    record_if_applied(o, entry->index, entry->term, entry->chain);
     if (entry->type == RAFT_ENTRY_MEMBERSHIP) {
         take_membership(o, entry->index, entry->data);
     }
@@ -60,7 +60,7 @@ static void begin_after(struct store_offline *o, const struct raft_point *p)
 {
     o->found.last_term = p->term;
     o->found.last_chain = p->chain;
-    meet_mark(o, p->index, p->term, p->chain);
+    record_if_applied(o, p->index, p->term, p->chain);
     take_membership(o, p->membership_index, p->membership);
 }
 
@@ -92,7 +92,7 @@ static int verify_log(struct store_offline *o)
 
 /* ---- The state ---- */
 
-static int read_mark(struct store_offline *o)
+static int read_applied(struct store_offline *o)
 {
     MDB_txn *txn;
     int code = store_rows_open_read_only(&o->rows, &o->files.state);
@@ -105,7 +105,7 @@ static int read_mark(struct store_offline *o)
     if (rc != 0) {
         return store_fault_report("the state cannot be read", o->files.state.path, rc);
     }
-    code = store_rows_mark(&o->rows, txn, &o->found.mark);
+    code = store_rows_read_applied(&o->rows, txn, &o->found.applied);
     mdb_txn_abort(txn);
     return code;
 }
@@ -115,7 +115,7 @@ static int misfit(const struct store_offline *o, const char *why)
     const struct store_found *f = &o->found;
 
     log_error("store", "the state and the log do not match", LOG_STR("path", o->files.dir.path),
-              LOG_STR("reason", why), LOG_U64("applied_index", f->mark.at.index),
+              LOG_STR("reason", why), LOG_U64("applied_index", f->applied.at.index),
               LOG_U64("base_index", f->base.index), LOG_U64("last_index", f->last));
     return -RD_ECORRUPT;
 }
@@ -124,22 +124,22 @@ static int misfit(const struct store_offline *o, const char *why)
  * the process ended before it cut the log. */
 static bool is_ahead(const struct store_found *f)
 {
-    const struct store_mark *m = &f->mark;
+    const struct store_applied *m = &f->applied;
 
     return m->installed && m->at.term <= f->term && m->at.index > f->base.index;
 }
 
-static int match_mark(struct store_offline *o)
+static int match_applied_to_log(struct store_offline *o)
 {
     struct store_found *f = &o->found;
-    const struct raft_point *at = &f->mark.at;
+    const struct raft_point *at = &f->applied.at;
 
     if (at->index == 0) {
         return f->base.index ? misfit(o, "the log begins later, and the state was never written")
                              : 0;
     }
-    if (o->mark_term == at->term) {
-        return o->mark_chain == at->chain ? 0 : misfit(o, "the entry there has another chain");
+    if (o->applied_term == at->term) {
+        return o->applied_chain == at->chain ? 0 : misfit(o, "the entry there has another chain");
     }
     if (!is_ahead(f)) {
         return misfit(o, "the log holds no such entry");
@@ -194,10 +194,10 @@ int store_offline_open(const char *data_dir, bool to_change, struct store_offlin
         return code;
     }
     describe(o, &contents);
-    int state_code = read_mark(o);
+    int state_code = read_applied(o);
     code = verify_log(o);
     if (code == 0 && state_code == 0) {
-        state_code = match_mark(o);
+        state_code = match_applied_to_log(o);
     }
     if (code == 0 && state_code != -RD_ECORRUPT) {
         code = state_code;
@@ -219,13 +219,13 @@ const struct store_found *store_offline_found(const struct store_offline *o)
 
 int store_offline_rows(struct store_offline *o, store_row_cb *cb, void *arg)
 {
-    struct store_mark mark;
+    struct store_applied applied;
 
     if (!o->has_rows) {
         return 0;
     }
-    int code = store_rows_load(&o->rows, cb, arg, &mark);
-    raft_point_done(&mark.at);
+    int code = store_rows_load(&o->rows, cb, arg, &applied);
+    raft_point_done(&applied.at);
     return code;
 }
 
@@ -258,7 +258,7 @@ static int cut_log(struct store_offline *o, const struct raft_point *base)
 int store_offline_replace_log(struct store_offline *o, const struct store_checkpoint *state)
 {
     struct store_checkpoint snapshot = *state;
-    struct raft_point *at = &snapshot.mark.at;
+    struct raft_point *at = &snapshot.applied.at;
     const struct raft_entry entry = {.index = o->found.last + 1,
                                      .term = at->term,
                                      .type = RAFT_ENTRY_MEMBERSHIP,
@@ -267,7 +267,7 @@ int store_offline_replace_log(struct store_offline *o, const struct store_checkp
     rd_assert(at->term > o->found.term && o->found.id != 0);
     at->index = at->membership_index = entry.index;
     at->chain = raft_chain_after(o->found.last_chain, &entry);
-    snapshot.mark.installed = true;
+    snapshot.applied.installed = true;
     int code = save_term(o, at->term);
     code = code ? code : store_rows_offline(&o->files.state, &snapshot);
     return code ? code : cut_log(o, at);
@@ -276,7 +276,7 @@ int store_offline_replace_log(struct store_offline *o, const struct store_checkp
 void store_offline_close(struct store_offline *o)
 {
     raft_point_done(&o->found.base);
-    raft_point_done(&o->found.mark.at);
+    raft_point_done(&o->found.applied.at);
     blob_unref(o->membership);
     store_files_close(&o->files);
     mem_free(o);

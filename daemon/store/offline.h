@@ -37,7 +37,7 @@ struct store_found {
     /* 0, or -RD_ECORRUPT (logged) if the rows cannot be used, because their `applied` record is
      * unreadable or names an entry that this log does not have. */
     int state_code;
-    struct store_mark mark;
+    struct store_applied applied;
 };
 
 /* Declares that this process is a raftctl command, so that the advice in log lines is for a
@@ -66,7 +66,7 @@ void store_offline_close(struct store_offline *o);
 struct store_beginning { /* a new store that begins with data */
     raft_id id;
     struct uuid cluster;
-    struct store_mark mark; /* the log begins after this position, in its term */
+    struct store_applied applied; /* the log begins after this position, in its term */
     /* Makes the membership, which contains the id of the new store. The caller gets one
      * reference. */
     struct blob *(*membership)(const void *arg, const struct uuid *store);

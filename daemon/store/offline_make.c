@@ -79,8 +79,8 @@ static int refuse_name(const struct store_dir *dir, const char *name)
 static int write_all(const struct store_files *files, const struct store_beginning *b,
                      const struct uuid *store)
 {
-    struct store_checkpoint state = {.format = b->format, .mark = b->mark};
-    struct raft_point *base = &state.mark.at;
+    struct store_checkpoint state = {.format = b->format, .applied = b->applied};
+    struct raft_point *base = &state.applied.at;
     const struct store_commit commit = {.batch = {.seq = 1,
                                                   .hard_set = true,
                                                   .cluster = b->cluster,

@@ -66,7 +66,7 @@ const char *store_record_check_named(struct cursor name, struct cursor record)
 {
     static const char *const names[] = {STORE_NAME_FMT,  STORE_NAME_HARD, STORE_NAME_BOOT,
                                         STORE_NAME_USED, STORE_NAME_BASE, STORE_NAME_POSITION,
-                                        STORE_NAME_MARK};
+                                        STORE_NAME_APPLIED};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const bool has_name =
@@ -293,24 +293,24 @@ const char *store_record_get_base(const void *data, size_t size, struct raft_poi
     return get_point(&c, out) ? NULL : "record has the wrong size";
 }
 
-enum { MARK_INSTALLED = 1 };
+enum { APPLIED_INSTALLED = 1 };
 
-void store_record_put_mark(const struct store_mark *mark, struct buf *out)
+void store_record_put_applied(const struct store_applied *applied, struct buf *out)
 {
     out->size = 0;
     buf_put_u32(out, 0); /* the checksum */
-    buf_put_u32(out, mark->installed ? MARK_INSTALLED : 0);
-    buf_put_u64(out, mark->revision);
-    buf_put_u64(out, mark->digest);
-    put_point(out, &mark->at);
-    seal(STORE_NAME_MARK, out->data, out->size);
+    buf_put_u32(out, applied->installed ? APPLIED_INSTALLED : 0);
+    buf_put_u64(out, applied->revision);
+    buf_put_u64(out, applied->digest);
+    put_point(out, &applied->at);
+    seal(STORE_NAME_APPLIED, out->data, out->size);
 }
 
-const char *store_record_get_mark(const void *data, size_t size, struct store_mark *out)
+const char *store_record_get_applied(const void *data, size_t size, struct store_applied *out)
 {
-    struct store_mark found = {0};
+    struct store_applied found = {0};
     struct cursor c;
-    const char *why = unseal(STORE_NAME_MARK, data, size, &c);
+    const char *why = unseal(STORE_NAME_APPLIED, data, size, &c);
 
     if (why) {
         return why;
@@ -318,8 +318,8 @@ const char *store_record_get_mark(const void *data, size_t size, struct store_ma
     uint32_t flags = cursor_u32(&c);
     found.revision = cursor_u64(&c);
     found.digest = cursor_u64(&c);
-    found.installed = flags & MARK_INSTALLED;
-    if (flags & ~(uint32_t)MARK_INSTALLED) {
+    found.installed = flags & APPLIED_INSTALLED;
+    if (flags & ~(uint32_t)APPLIED_INSTALLED) {
         return "flags are not known to this raftd";
     }
     if (!get_point(&c, &found.at)) {

@@ -31,7 +31,7 @@
 #define STORE_NAME_USED "used"
 #define STORE_NAME_BASE "base"
 #define STORE_NAME_POSITION "jrn"
-#define STORE_NAME_MARK "applied"
+#define STORE_NAME_APPLIED "applied"
 #define STORE_NAME_SUMMARY "summary"
 #define STORE_NAME_LOG "log"   /* the database of entries, in log/ */
 #define STORE_NAME_ROWS "rows" /* the database of the state's rows, in state/ */
@@ -106,8 +106,8 @@ const char *store_record_get_used(const void *data, size_t size, char out[STORE_
 void store_record_put_base(const struct raft_point *base, struct buf *out);
 const char *store_record_get_base(const void *data, size_t size, struct raft_point *out);
 
-void store_record_put_mark(const struct store_mark *mark, struct buf *out);
-const char *store_record_get_mark(const void *data, size_t size, struct store_mark *out);
+void store_record_put_applied(const struct store_applied *applied, struct buf *out);
+const char *store_record_get_applied(const void *data, size_t size, struct store_applied *out);
 
 struct store_entry_view { /* a log record, decoded in place */
     raft_term term;

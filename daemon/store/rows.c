@@ -38,12 +38,12 @@ static int put_rows(const struct store_rows *r, MDB_txn *txn,
     return rc;
 }
 
-static int put_mark(const struct store_env *env, MDB_txn *txn, const struct store_mark *mark)
+static int put_applied(const struct store_env *env, MDB_txn *txn, const struct store_applied *applied)
 {
     struct buf record = BUF_INIT;
 
-    store_record_put_mark(mark, &record);
-    int rc = store_env_put(env, txn, STORE_NAME_MARK, record.data, record.size);
+    store_record_put_applied(applied, &record);
+    int rc = store_env_put(env, txn, STORE_NAME_APPLIED, record.data, record.size);
     buf_done(&record);
     return rc;
 }
@@ -100,7 +100,7 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
                            checkpoint->summary.left);
     }
     if (rc == 0) {
-        rc = put_mark(r->env, txn, &checkpoint->mark);
+        rc = put_applied(r->env, txn, &checkpoint->applied);
     }
     return store_env_end(&txn, rc);
 }
@@ -266,19 +266,19 @@ static int refuse(const struct store_rows *r, const char *why)
     return -RD_ECORRUPT;
 }
 
-int store_rows_mark(const struct store_rows *r, MDB_txn *txn, struct store_mark *out)
+int store_rows_read_applied(const struct store_rows *r, MDB_txn *txn, struct store_applied *out)
 {
     MDB_val value;
-    int rc = store_env_get(r->env, txn, STORE_NAME_MARK, &value);
+    int rc = store_env_get(r->env, txn, STORE_NAME_APPLIED, &value);
 
-    *out = (struct store_mark){0};
+    *out = (struct store_applied){0};
     if (rc == MDB_NOTFOUND) {
         return 0; /* nothing was checkpointed yet */
     }
     if (rc != 0) {
         return store_fault_report("the state cannot be read", r->env->path, rc);
     }
-    const char *why = store_record_get_mark(value.mv_data, value.mv_size, out);
+    const char *why = store_record_get_applied(value.mv_data, value.mv_size, out);
     return why ? refuse(r, why) : 0;
 }
 
@@ -328,16 +328,16 @@ static int check_empty(const struct store_rows *r, MDB_txn *txn)
     return stat.ms_entries ? refuse(r, "there are rows, but the mark is missing") : 0;
 }
 
-int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg, struct store_mark *out)
+int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg, struct store_applied *out)
 {
     MDB_txn *txn;
     int rc = mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &txn);
 
-    *out = (struct store_mark){0};
+    *out = (struct store_applied){0};
     if (rc != 0) {
         return store_fault_report("the state cannot be read", r->env->path, rc);
     }
-    int code = store_rows_mark(r, txn, out);
+    int code = store_rows_read_applied(r, txn, out);
     if (code == 0) {
         code = out->at.index ? load_rows(r, txn, cb, arg) : check_empty(r, txn);
     }

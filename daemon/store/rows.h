@@ -48,16 +48,16 @@ int store_rows_offline(const struct store_env *env, const struct store_checkpoin
 
 /* Reads the log position that the rows reflect in this transaction; its index is 0 if there are no
  * rows. The caller gets a reference. Returns 0, or a negative code after logging the error. */
-int store_rows_mark(const struct store_rows *r, MDB_txn *txn, struct store_mark *out);
+int store_rows_read_applied(const struct store_rows *r, MDB_txn *txn, struct store_applied *out);
 
 /* Passes every row to `cb`, and stores their applied position in `out`. This implements
  * store_state_load(). */
 int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
-                    struct store_mark *out);
+                    struct store_applied *out);
 
 /* Opens a snapshot, which reads all rows as they are now while checkpoints continue (snapshot.c).
  * Its read transaction keeps old pages in use, so each checkpoint makes the file grow. That growth
  * is limited. */
-struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_mark *mark);
+struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_applied *applied);
 
 #endif

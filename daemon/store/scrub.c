@@ -50,10 +50,10 @@ static const char *check_named(void *scrub, struct cursor name, struct cursor va
 
     s->has_database |=
         is_named(name, s->file == STORE_SCRUB_STATE ? STORE_NAME_ROWS : STORE_NAME_LOG);
-    if (!why && is_named(name, STORE_NAME_MARK)) {
-        why = store_record_get_mark(value.data, value.left, &s->mark);
-        blob_unref(s->mark.at.membership);
-        s->mark.at.membership = NULL;
+    if (!why && is_named(name, STORE_NAME_APPLIED)) {
+        why = store_record_get_applied(value.data, value.left, &s->applied);
+        blob_unref(s->applied.at.membership);
+        s->applied.at.membership = NULL;
     }
     if (!why && is_named(name, STORE_NAME_BASE)) {
         why = skip_trimmed(s, value);
@@ -132,7 +132,7 @@ static const char *read_part(struct store_scrub *s, const struct store_env *env)
     MDB_txn *txn;
 
     s->has_database = false;
-    s->mark = (struct store_mark){0};
+    s->applied = (struct store_applied){0};
     s->part.error = fd < 0 ? -fd : mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
     if (fd >= 0 && s->part.error == 0) {
         s->part.commit = mdb_txn_id(txn);
@@ -210,9 +210,9 @@ static bool step_in_log(struct store_scrub *s, struct store_finding *out)
  * the state has been scrubbed. If the state could not be read, the next scrub decides. */
 static void evaluate_bad_entry(struct store_scrub *s, struct store_finding *out)
 {
-    const struct raft_point *applied = out->status == STORE_INTACT ? &s->mark.at : NULL;
+    const struct raft_point *applied = out->status == STORE_INTACT ? &s->applied.at : NULL;
 
-    s->bad.applied = s->mark.at.index;
+    s->bad.applied = s->applied.at.index;
     if (out->status != STORE_UNCHECKED && !store_rlog_can_drop(applied, s->bad.index)) {
         store_finding_add(out, STORE_LOG_DAMAGED, s->files->dir.path, STORE_LOG_FILE,
                           "is damaged at entry %" PRIu64 ", which state/ cannot replace: %s",
@@ -242,7 +242,7 @@ static void begin_count(struct store_scrub *s)
 
 static bool rows_match(const struct store_scrub *s)
 {
-    return s->mark.at.index ? s->auditor->matches(s->tally.audit, &s->mark) : !s->part.key_size;
+    return s->applied.at.index ? s->auditor->matches(s->tally.audit, &s->applied) : !s->part.key_size;
 }
 
 static bool step_in_state(struct store_scrub *s, struct store_finding *out)

@@ -41,7 +41,7 @@ struct store_scrub {
     struct store_walk walk;
     struct store_bad_entry suspect; /* becomes `bad` if each reread finds a damaged entry */
     bool has_database;
-    struct store_mark mark; /* without its membership */
+    struct store_applied applied; /* without its membership */
 };
 
 void store_scrub_init(struct store_scrub *s, const struct store_files *files, int journal_fd,

@@ -40,17 +40,17 @@ static uint64_t growth_allowed(const struct store_snapshot *s)
     return max_u64(bytes, GROWTH_MIN_BYTES) / stat.ms_psize;
 }
 
-struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_mark *mark)
+struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_applied *applied)
 {
     struct store_snapshot *s = mem_zalloc(sizeof *s);
 
-    *mark = (struct store_mark){0};
+    *applied = (struct store_applied){0};
     s->rows = rows;
     int rc = mdb_txn_begin(rows->env->mdb, NULL, MDB_RDONLY, &s->txn);
     rc = rc ? rc : mdb_cursor_open(s->txn, rows->dbi, &s->cursor);
     if (rc != 0) {
         (void)store_fault_report_running("the state cannot be read", rows->env->path, rc);
-    } else if (store_rows_mark(rows, s->txn, mark) == 0 && mark->at.index != 0) {
+    } else if (store_rows_read_applied(rows, s->txn, applied) == 0 && applied->at.index != 0) {
         s->pages_at_open = file_pages(s);
         s->pages_more = growth_allowed(s);
         return s;

@@ -230,7 +230,7 @@ const struct store_finding *store_batch_finding(const struct store *s)
     return &s->committer.presence.names;
 }
 
-int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_mark *out)
+int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_applied *out)
 {
     return store_rows_load(&s->rows, cb, arg, out);
 }
@@ -250,7 +250,7 @@ void store_state_summary(struct store *s, struct buf *out)
 
 void store_state_submit(struct store *s, const struct store_checkpoint *checkpoint)
 {
-    rd_assert(checkpoint->is_staged || checkpoint->mark.at.index != 0);
+    rd_assert(checkpoint->is_staged || checkpoint->applied.at.index != 0);
     store_worker_check_free(&s->rows.worker);
     s->rows.checkpoint = *checkpoint;
     store_worker_submit(&s->rows.worker, &s->rows.checkpoint);
@@ -273,9 +273,9 @@ bool store_state_completed(struct store *s, int *code)
     return store_worker_take(&s->rows.worker, code, &took_us);
 }
 
-struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *mark)
+struct store_snapshot *store_snapshot_open(struct store *s, struct store_applied *applied)
 {
-    return store_snapshot_of(&s->rows, mark);
+    return store_snapshot_of(&s->rows, applied);
 }
 
 struct store_finding store_check_files(struct store *s)

@@ -129,7 +129,7 @@ const struct store_finding *store_batch_finding(const struct store *s);
 
 /* ---- The rows of the state, written later than the log ---- */
 
-struct store_mark {       /* the log position that the rows reflect */
+struct store_applied {       /* the log position that the rows reflect */
     struct raft_point at; /* index 0: nothing was applied and there are no rows */
     uint64_t revision;
     uint64_t digest; /* of all rows */
@@ -141,7 +141,7 @@ struct store_mark {       /* the log position that the rows reflect */
  * after logging, or the negative code with which cb stopped the work. */
 typedef int store_row_cb(void *arg, const void *key, size_t key_size, const void *value,
                          size_t value_size);
-int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_mark *out);
+int store_state_load(struct store *s, store_row_cb *cb, void *arg, struct store_applied *out);
 /* Appends the summary that was last stored with a checkpoint to `out`, if there is one. */
 void store_state_summary(struct store *s, struct buf *out);
 
@@ -169,7 +169,7 @@ struct store_checkpoint {
     bool takes_staged; /* first, the staged rows replace the old ones */
     const struct store_row *rows;
     uint32_t rows_count;
-    struct store_mark mark; /* the log must durably have every entry up to this position */
+    struct store_applied applied; /* the log must durably have every entry up to this position */
     struct cursor summary; /* for store_state_summary(); borrowed like the rows, and may be empty */
 };
 
@@ -191,7 +191,7 @@ struct store_snapshot;
 /* Opens a snapshot of the rows as they are on disk now, which later checkpoints do not change. The
  * caller gets a reference to their applied position. Returns NULL if there are no rows, or after
  * logging an error. */
-struct store_snapshot *store_snapshot_open(struct store *s, struct store_mark *mark);
+struct store_snapshot *store_snapshot_open(struct store *s, struct store_applied *applied);
 /* Gets the next row of a snapshot, borrowed until the next call. Returns 1, or 0 at the end.
  * Returns -RD_ENOT_READY if the snapshot has been open so long that the file has grown too much,
  * and has to be closed; or -RD_ECORRUPT after logging. */
@@ -214,7 +214,7 @@ struct store_auditor { /* checks rows against their digest. Any thread may call 
     void *(*open)(void);
     /* removes the row again if it is `deleted` */
     void (*count)(void *audit, const struct store_row *row);
-    bool (*matches)(void *audit, const struct store_mark *mark);
+    bool (*matches)(void *audit, const struct store_applied *applied);
     void (*close)(void *audit);
 };
 

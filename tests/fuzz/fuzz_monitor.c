@@ -77,7 +77,7 @@ static void open_room(void)
                                     .put_overview = op_put,
                                     .put_history = op_put,
                                     .put_lock_history = op_put_lock_history,
-                                    .overview_mark = op_mark,
+                                    .overview_hash = op_mark,
                                     .status = op_ask,
                                     .members = op_ask,
                                     .check_lock = op_ask};

@@ -52,7 +52,7 @@ struct world {
     struct peer_forward asked_write; /* without what it owns */
     struct peer_change asked_change;
     struct state_rows rows; /* on disk, as the mark says */
-    struct node_mark mark;
+    struct state_position mark;
     bool stopped;
 };
 
@@ -519,7 +519,7 @@ static void rows_are_written(struct world *w)
     state_rows_append(&w->rows, &w->checkpoint->rows);
     state_rows_compact(&w->rows);
     raft_point_done(&w->mark.at);
-    w->mark = w->checkpoint->mark;
+    w->mark = w->checkpoint->position;
     (void)blob_ref(w->mark.at.membership);
 }
 
@@ -604,7 +604,7 @@ struct snapshot {
     uint32_t next;
 };
 
-static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
+static void *open_snapshot(void *arg, raft_id to, struct state_position *mark)
 {
     const struct world *w = arg;
     struct snapshot *snapshot;

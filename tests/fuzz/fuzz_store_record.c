@@ -128,13 +128,13 @@ static void try_base(const uint8_t *data, size_t size)
 
 static void try_mark(const uint8_t *data, size_t size)
 {
-    struct store_mark r, before;
+    struct store_applied r, before;
     struct buf bytes = BUF_INIT;
 
     spoil(&r, &before, sizeof r);
-    if (!is_refused(store_record_get_mark(data, size, &r), &r, &before, sizeof r)) {
+    if (!is_refused(store_record_get_applied(data, size, &r), &r, &before, sizeof r)) {
         try_point(&r.at);
-        store_record_put_mark(&r, &bytes);
+        store_record_put_applied(&r, &bytes);
         same_bytes(data, size, bytes.data, bytes.size, 0);
         raft_point_done(&r.at);
     }
@@ -196,7 +196,7 @@ static const struct {
 } records[RECORDS] = {
     [IDENTITY] = {STORE_NAME_FMT, try_identity}, [HARD] = {STORE_NAME_HARD, try_hard},
     [BOOT] = {STORE_NAME_BOOT, try_boot},        [BASE] = {STORE_NAME_BASE, try_base},
-    [MARK] = {STORE_NAME_MARK, try_mark},        [ENTRY] = {NULL, NULL},
+    [MARK] = {STORE_NAME_APPLIED, try_mark},        [ENTRY] = {NULL, NULL},
 };
 
 static void make_sum_right(const char *name, raft_index index, uint8_t *record, size_t size)

@@ -38,10 +38,10 @@ static raft_term term_by_clock(const struct sim *s)
 
 /* The state, which is freed, replaces all that the directory has. `mark` lacks only its sums. */
 static void continue_with(struct sim *s, struct sim_store *store, struct state *state,
-                          struct node_mark mark)
+                          struct state_position mark)
 {
     struct outage *o = s->outage;
-    struct node_checkpoint all = {.anew = true, .mark = mark};
+    struct node_checkpoint all = {.anew = true, .position = mark};
 
     tenants_recovered(s, state);
     o->evicted.since = s->now;
@@ -51,8 +51,8 @@ static void continue_with(struct sim *s, struct sim_store *store, struct state *
     state_forget_origins(state);
     eviction_after_loss(state, o->revision, NULL);
     state_data_rows(state, &all.rows);
-    all.mark.revision = state_revision(state);
-    all.mark.digest = state_digest(state);
+    all.position.revision = state_revision(state);
+    all.position.digest = state_digest(state);
     states_write(&store->rows, &all);
     vdisk_write(&store->disk,
                 &(struct raft_save){.base_set = true, .reset = true, .base = mark.at});
@@ -133,7 +133,7 @@ static void recover(struct sim *s)
     const struct raft_point at = {e.index, e.term, raft_chain_after(last.chain, &e), e.index,
                                   e.data};
     continue_with(s, store, states_replay(store, last.index),
-                  (struct node_mark){.at = at, .installed = true});
+                  (struct state_position){.at = at, .installed = true});
     mem_free(m);
 }
 
@@ -154,7 +154,7 @@ static void restore(struct sim *s)
                                   .term = term_by_clock(s),
                                   .membership_index = o->backup_index,
                                   .membership = membership_encode(m)};
-    continue_with(s, h->store, states_replay(&o->backup, at.index), (struct node_mark){.at = at});
+    continue_with(s, h->store, states_replay(&o->backup, at.index), (struct state_position){.at = at});
     mem_free(m);
 }
 

@@ -112,7 +112,7 @@ void states_write(struct sim_rows *rows, const struct node_checkpoint *checkpoin
         write_row(rows, &checkpoint->rows, i);
     }
     raft_point_done(&rows->mark.at);
-    rows->mark = checkpoint->mark;
+    rows->mark = checkpoint->position;
     if (checkpoint->summary.size > 0) {
         blob_unref(rows->summary);
         rows->summary = blob_copy(checkpoint->summary.data, checkpoint->summary.size);
@@ -130,12 +130,12 @@ void states_turn(struct sim *s, struct sim_host *h)
     }
     h->checkpoint = node_checkpoint_take(h->node);
     sim_trace(s, h, "checkpoints its state as of %llu%s",
-              (unsigned long long)h->checkpoint->mark.at.index,
+              (unsigned long long)h->checkpoint->position.at.index,
               h->checkpoint->is_staged        ? ", a part of a snapshot"
-              : h->checkpoint->mark.installed ? ", a snapshot"
+              : h->checkpoint->position.installed ? ", a snapshot"
                                               : "");
     sim_us took = sim_range(s, s->knobs.disk_min, 4 * s->knobs.disk_max);
-    if (h->checkpoint->mark.installed && sim_chance(s, s->knobs.install_slow)) {
+    if (h->checkpoint->position.installed && sim_chance(s, s->knobs.install_slow)) {
         took = sim_range(s, took, sim_timeouts(s, 5)); /* long enough for an election meanwhile */
     }
     sim_push(s, SIM_EV_CHECKPOINTED, s->now + took, (uint8_t)(h->id - 1))->life = h->life;
@@ -157,7 +157,7 @@ bool states_crash_is_due(struct sim *s, const struct sim_host *h)
 {
     const bool is_part = h->checkpoint->is_staged; /* one of many */
 
-    return (h->checkpoint->mark.installed || is_part) && !s->recovering &&
+    return (h->checkpoint->position.installed || is_part) && !s->recovering &&
            sim_chance(s, s->knobs.install_crash / (is_part ? 8 : 1));
 }
 
@@ -169,10 +169,10 @@ void states_checkpointed(struct sim *s, struct sim_host *h)
         states_crash_is_due(s, h); /* the node knows of the checkpoint, and replaces its log */
 
     sim_trace(s, h, "its state %s on disk as of %llu", fits ? "is" : "does not fit",
-              (unsigned long long)h->checkpoint->mark.at.index);
+              (unsigned long long)h->checkpoint->position.at.index);
     if (fits) {
         states_write(&h->store->rows, h->checkpoint);
-        h->loading = h->checkpoint->mark.installed ? h->checkpoint->mark.at.index : 0;
+        h->loading = h->checkpoint->position.installed ? h->checkpoint->position.at.index : 0;
     }
     h->checkpoint = NULL;
     (fits ? node_checkpointed : node_checkpoint_failed)(h->node);
@@ -203,7 +203,7 @@ void states_restore(struct sim_host *h)
 
 void states_restored(struct sim *s, struct sim_host *h)
 {
-    const struct node_mark *mark = &h->store->rows.mark;
+    const struct state_position *mark = &h->store->rows.mark;
 
     if (mark->at.index && node_restore_applied(h->node, mark)) {
         sim_violation(s, h, "restart: its state as of %llu does not fit its log, or its digest",
@@ -214,7 +214,7 @@ void states_restored(struct sim *s, struct sim_host *h)
 raft_index states_durable(const struct sim_store *store)
 {
     const struct vdisk *d = &store->disk;
-    const struct node_mark *mark = &store->rows.mark;
+    const struct state_position *mark = &store->rows.mark;
     const struct raft_entry *e = vdisk_entry(d, mark->at.index);
     bool holds = e ? e->term == mark->at.term : d->base.index == mark->at.index;
 
@@ -224,7 +224,7 @@ raft_index states_durable(const struct sim_store *store)
 
 struct state *states_replay(const struct sim_store *store, raft_index last)
 {
-    const struct node_mark *mark = &store->rows.mark;
+    const struct state_position *mark = &store->rows.mark;
     struct state *state = state_new();
     struct state_result result;
 
@@ -254,7 +254,7 @@ struct copy { /* the rows at the moment when the copy was opened */
     uint32_t count, next;
 };
 
-static void *source_open(void *arg, raft_id to, struct node_mark *mark)
+static void *source_open(void *arg, raft_id to, struct state_position *mark)
 {
     struct sim_host *h = arg;
     const struct sim_rows *rows = &h->store->rows;

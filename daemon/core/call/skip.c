@@ -74,7 +74,7 @@ struct blob *skip_differing(const struct call *call, struct cursor name)
     if (candidate_flags_find(state, queue.holder.lease).is_asked) {
         return NULL;
     }
-    const struct state_op asked = own_mark_op(STATE_OP_PUT, OWN_ASKED, queue.holder.lease, &key);
+    const struct state_op asked = candidate_flag_op(STATE_OP_PUT, OWN_ASKED, queue.holder.lease, &key);
     skip_read_waiting(call, &queue);
     skip_begin(&queue, &txn);
     txn.compares[txn.compares_count++] = (struct state_compare){

@@ -42,7 +42,7 @@ uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id mem
 
 /* Returns the flags of a candidate's lease. If the lease is in several queues, `yields` and
  * `is_unfit` apply only to the candidate that has set them. */
-static struct candidate_flags marks_of(const struct state *state, const struct state_kv *candidate)
+static struct candidate_flags flags_of(const struct state *state, const struct state_kv *candidate)
 {
     struct candidate_flags c = candidate_flags_find(state, candidate->lease);
 
@@ -54,7 +54,7 @@ static struct candidate_flags marks_of(const struct state *state, const struct s
 
 bool standby_yields(const struct state *state, const struct state_kv *candidate)
 {
-    return marks_of(state, candidate).yields;
+    return flags_of(state, candidate).yields;
 }
 
 /* Returns the revision at which a planned move chose the candidate, or 0. A candidate can also get
@@ -126,7 +126,7 @@ uint32_t standby_obstacles(struct standby_facts *facts, const struct state_kv *c
                            uint64_t unrenewed_ms)
 {
     const struct state *state = node_state(facts->node);
-    const struct candidate_flags c = marks_of(state, candidate);
+    const struct candidate_flags c = flags_of(state, candidate);
     const uint64_t ttl_ms = state_lease(state, candidate->lease)->ttl_s * 1000;
     const bool is_overdue = unrenewed_ms >= (c.yields ? ttl_ms / 2 : ttl_ms);
 

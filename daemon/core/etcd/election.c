@@ -172,7 +172,7 @@ void etcd_leader(struct call *call)
 }
 
 struct observer {         /* stored in call->own */
-    uint64_t fence, mark; /* fencing token and hash of the holder in the last message; 0 if none */
+    uint64_t fence, holder_hash; /* fencing token and hash of the holder in the last message; 0 if none */
 };
 
 static void follow(struct call *call);
@@ -184,17 +184,17 @@ static void send_holder(struct call *call, uint64_t revision)
     struct observer *seen = call->own;
     struct state_kv holder = {0};
     int code = lock_queue_holder(&call->candidate->queue, call_state(call), revision, &holder);
-    uint64_t mark = code ? 0 : hash64(holder.mod_revision, holder.key, holder.key_size);
+    uint64_t holder_hash = code ? 0 : hash64(holder.mod_revision, holder.key, holder.key_size);
 
     if (code && code != -RD_ENOT_FOUND) {
         call_fail(call, code, NULL);
         return;
     }
-    if (code == 0 && mark != seen->mark) {
+    if (code == 0 && holder_hash != seen->holder_hash) {
         call_send(call, answer_holder(call, holder, revision));
     }
     seen->fence = holder.create_revision;
-    seen->mark = mark;
+    seen->holder_hash = holder_hash;
     call_yield(call, follow);
 }
 

@@ -42,7 +42,7 @@ static bool is_wanted(struct call *call)
 
     notes_each(state, name, take_member, &outsider);
     if (holder.lease) {
-        refuse(call, "a holder", lock_marks_of(state, name, holder.lease).member);
+        refuse(call, "a holder", lock_flags_of(state, name, holder.lease).member);
     } else if (outsider) {
         refuse(call, "a candidate outside its queue", outsider);
     }

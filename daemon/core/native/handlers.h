@@ -18,7 +18,7 @@ struct native { /* the `own` of each call */
     /* the lease that a put takes from its key, as far as this node knows */
     uint64_t previous_lease;
     struct blob *released; /* the name of the lock whose holder the write removes */
-    uint32_t marks;        /* number of flags of the revoked lease (core/state/own.h) */
+    uint32_t flag_count;        /* number of flags of the revoked lease (core/state/own.h) */
     void *memory;          /* freed with the call */
     uint64_t last_sent;         /* what a stream sent last; for a release, the index at which it began */
     mono_ms beat_at;       /* time of the next heartbeat */

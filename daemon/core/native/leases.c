@@ -118,7 +118,7 @@ static void revoked(struct call *call)
 {
     call->undo = is_settled(call) ? NULL : call->undo;
     if (!call_failed(call)) {
-        uint32_t marks = native_of(call)->marks;
+        uint32_t marks = native_of(call)->flag_count;
 
         call->result.deleted -= min_u32(marks, call->result.deleted);
         native_report_revoked(call_text(call), call->lease, &call->result);
@@ -180,7 +180,7 @@ static void revoke_now(struct call *call)
     struct native *own = native_of(call);
     bool yields = r->yields && !call->user;
 
-    own->marks = own_count(call_state(call), call->lease);
+    own->flag_count = own_count(call_state(call), call->lease);
     state_each_leased(call_state(call), call->lease, find_holder_key, &(struct search){call, 0});
     if (native_spare_holder(call)) {
         return;

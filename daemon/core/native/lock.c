@@ -24,7 +24,7 @@ struct state_kv lock_holder(const struct state *state, const struct blob *name)
     return lock_queue_holder(&c, state, 0, &holder) ? none : holder;
 }
 
-uint64_t lock_mark(const struct state_kv *holder)
+uint64_t lock_holder_hash(const struct state_kv *holder)
 {
     return holder->lease ? hash64(holder->mod_revision, holder->key, holder->key_size) | 2U : 1;
 }
@@ -53,13 +53,13 @@ static bool says_down(const struct note *n)
     return (n->flags & (NOTE_PAUSED | CANDIDATE_UNCONFIRMED)) == NOTE_PAUSED && n->why.left;
 }
 
-struct lock_marks lock_marks_of(const struct state *state, struct cursor name, uint64_t lease)
+struct lock_flags lock_flags_of(const struct state *state, struct cursor name, uint64_t lease)
 {
     const struct candidate_flags c = candidate_flags_find(state, lease);
     const struct note note = notes_find(state, name, lease);
     const struct pause pause = pauses_find(state, name);
 
-    return (struct lock_marks){.member = c.member,
+    return (struct lock_flags){.member = c.member,
                                .is_evicted = c.is_evicted,
                                .is_stuck = note.flags & NOTE_STUCK,
                                .is_starting = c.is_starting,
@@ -93,7 +93,7 @@ void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
     if (pause.revision) {
         const uint64_t holder = state_lock_queue(state, name.data, name.left).first.lease;
 
-        jw_flag(j, "down", lock_marks_of(state, name, holder).is_down);
+        jw_flag(j, "down", lock_flags_of(state, name, holder).is_down);
         jw_object(j, "paused");
         put_member(j, node, pause.member);
         jw_u64(j, "since_ms", pause.since_ms);
@@ -106,15 +106,15 @@ void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
     }
 }
 
-void lock_put_marks(struct jw *j, const struct node *node, const struct lock_marks *marks)
+void lock_put_flags(struct jw *j, const struct node *node, const struct lock_flags *flags)
 {
-    put_member(j, node, marks->member);
-    jw_flag(j, "evicted", marks->is_evicted);
-    jw_flag(j, "stopping", marks->is_stopping);
-    jw_flag(j, "starting", marks->is_starting);
-    jw_flag(j, "failing", marks->is_failing);
-    jw_flag(j, "stuck", marks->is_stuck);
-    jw_flag(j, "follows_leader", marks->follows_leader);
+    put_member(j, node, flags->member);
+    jw_flag(j, "evicted", flags->is_evicted);
+    jw_flag(j, "stopping", flags->is_stopping);
+    jw_flag(j, "starting", flags->is_starting);
+    jw_flag(j, "failing", flags->is_failing);
+    jw_flag(j, "stuck", flags->is_stuck);
+    jw_flag(j, "follows_leader", flags->follows_leader);
 }
 
 void lock_put_since(struct jw *j, const struct lock_history *history, const struct state_kv *holder)
@@ -134,14 +134,14 @@ static void put_fields(struct jw *j, const struct node *node, const struct blob 
 {
     jw_bytes(j, "name", name->data, name->size);
     if (holder->lease) {
-        struct lock_marks marks =
-            lock_marks_of(node_state(node), cursor_over(name->data, name->size), holder->lease);
+        struct lock_flags flags =
+            lock_flags_of(node_state(node), cursor_over(name->data, name->size), holder->lease);
 
-        marks.is_stopping = is_for_candidate ? marks.is_asked : marks.is_stopping;
+        flags.is_stopping = is_for_candidate ? flags.is_asked : flags.is_stopping;
         jw_bytes(j, "value", holder->value, holder->value_size);
         native_report_lease_id(j, "lease", holder->lease);
         jw_u64(j, "fence", holder->create_revision);
-        lock_put_marks(j, node, &marks);
+        lock_put_flags(j, node, &flags);
         lock_put_since(j, node_lock_history(node), holder);
     } else {
         jw_null(j, "value");

@@ -19,7 +19,7 @@ extern const char lock_is_free[]; /* the sentence for a refusal */
  * is free. */
 struct state_kv lock_holder(const struct state *state, const struct blob *name);
 /* Returns a hash that changes whenever the holder or its value changes. It is never 0. */
-uint64_t lock_mark(const struct state_kv *holder);
+uint64_t lock_holder_hash(const struct state_kv *holder);
 /* Returns true if the lock's holder has this fencing token, and otherwise writes the reason to
  * `why`. A state that lags may wrongly refuse. If it accepts, the transaction checks the token
  * again. */
@@ -27,7 +27,7 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
                  size_t why_size);
 
 /* A candidate's state, from the flags of its lease (core/state/own.h) and its status record. */
-struct lock_marks {
+struct lock_flags {
     uint32_t member; /* 0 if unknown */
     bool is_evicted, is_stuck, is_starting, is_asked;
     bool is_stopping;    /* it is asked to stop, or stops by itself */
@@ -39,9 +39,9 @@ struct lock_marks {
 
 /* Returns the state of the lock's candidate with this lease, and of the lock's pause. `lease` is 0
  * if the lock is free. */
-struct lock_marks lock_marks_of(const struct state *state, struct cursor name, uint64_t lease);
+struct lock_flags lock_flags_of(const struct state *state, struct cursor name, uint64_t lease);
 
-void lock_put_marks(struct jw *j, const struct node *node, const struct lock_marks *marks);
+void lock_put_flags(struct jw *j, const struct node *node, const struct lock_flags *flags);
 /* If the lock is paused, adds the JSON fields `paused` and `down`. */
 void lock_put_pause(struct jw *j, const struct node *node, struct cursor name);
 /* Adds a JSON field with a sentence on how the addresses and units of the candidate `own` differ

@@ -158,7 +158,7 @@ static void enter_now(struct call *call)
     native_put_note(call, 0, NULL, &memory, &more);
     if (queue.member && r->note_flags & NOTE_STARTS &&
         !candidate_flags_find(call_state(call), call->lease).is_starting) {
-        more.ops[more.ops_count++] = own_mark_op(STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
+        more.ops[more.ops_count++] = candidate_flag_op(STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
     }
     queue.more = &more;
     struct blob *txn =
@@ -207,9 +207,9 @@ static void marked(struct call *call)
     call_reply(call, NULL);
 }
 
-/* Writes the updates that plan_marks() has prepared. It runs after the answer, which must not wait
+/* Writes the updates that plan_flag_updates() has prepared. It runs after the answer, which must not wait
  * for a disk. If the write fails, the next renewal repeats it. */
-static void mend_marks(struct call *call)
+static void write_flag_updates(struct call *call)
 {
     call_write(call, blob_take(&call->txn), marked);
 }
@@ -228,7 +228,7 @@ static bool starts_again(const struct call *call)
 /* Prepares a write that updates the candidate's status record and flags, or skips differing
  * candidates. The write runs after the answer. `flags` are those that raftd adds to the status
  * record. */
-static void plan_marks(struct call *call, uint32_t flags)
+static void plan_flag_updates(struct call *call, uint32_t flags)
 {
     const struct admin_request *r = native_request(call);
     struct buf memory = BUF_INIT;
@@ -239,7 +239,7 @@ static void plan_marks(struct call *call, uint32_t flags)
     native_put_note(call, flags, r->value, &memory, &txn);
     if (candidate_flags_find(call_state(call), call->lease).is_starting ? r->runs : starts_again(call)) {
         txn.ops[txn.ops_count++] =
-            own_mark_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
+            candidate_flag_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
     }
     call->txn = txn.ops_count ? state_txn_blob(&txn) : NULL;
     if (!call->txn && !(flags & NOTE_OUTSIDE)) {
@@ -248,7 +248,7 @@ static void plan_marks(struct call *call, uint32_t flags)
     if (!call->txn && !(flags & NOTE_OUTSIDE) && r->setup) {
         call->txn = skip_differing(call, native_lock_name(call));
     }
-    call->undo = call->txn ? mend_marks : NULL;
+    call->undo = call->txn ? write_flag_updates : NULL;
     buf_done(&memory);
 }
 
@@ -280,7 +280,7 @@ static void reply_standing(struct call *call)
     if (holder.lease == call->lease) {
         call_note_delay(call);
     }
-    plan_marks(call, 0);
+    plan_flag_updates(call, 0);
     call_reply(call, json.out);
 }
 
@@ -304,7 +304,7 @@ static void reply_noted(struct call *call)
     if (call->code == 0 && call->time.ttl_s == 0) {
         call_fail(call, -RD_ENO_LEASE, lock_candidate_gone_text);
     } else if (!call_failed(call) && !lock_candidate_is_evicted(call)) {
-        plan_marks(call, NOTE_OUTSIDE);
+        plan_flag_updates(call, NOTE_OUTSIDE);
         reply_drained(call);
     }
 }
@@ -360,7 +360,7 @@ static void watch_span(struct call *call, struct span span)
 /* Replaces the call's watches on the flags of `lease` and on the lock's pause. The first watch, on
  * the queue, stays. Only an observer also watches the status record, because a candidate knows its
  * own. */
-static void watch_marks(struct call *call, uint64_t lease)
+static void watch_flags(struct call *call, uint64_t lease)
 {
     struct own_key bounds[2];
     struct buf key = BUF_INIT;
@@ -368,7 +368,7 @@ static void watch_marks(struct call *call, uint64_t lease)
     for (uint32_t i = 1; i < call->watches_count; i++) {
         call_unwatch(&call->watches[i]);
     }
-    watch_span(call, own_marks_span(lease, bounds));
+    watch_span(call, candidate_flags_span(lease, bounds));
     watch_span(call, pauses_span(native_lock_name(call), &key));
     key.size = 0;
     if (!call->lease) {
@@ -389,13 +389,13 @@ static uint64_t news_of(const struct call *call, const struct state_kv *holder, 
         c.is_evicted,
         c.is_asked || (!call->lease && noted & NOTE_STOPPING),
         !call->lease && noted & NOTE_STUCK,
-        !call->lease && lock_marks_of(call_state(call), native_lock_name(call), lease).is_down,
+        !call->lease && lock_flags_of(call_state(call), native_lock_name(call), lease).is_down,
         c.chosen_at,
         native_pause_of(call).revision,
         call->calls->is_drained && lease != holder->lease,
         call->lease && lock_queue_own_key(&call->candidate->queue, call_state(call), &own)};
 
-    return hash64(lock_mark(holder), facts, sizeof facts) | 1U;
+    return hash64(lock_holder_hash(holder), facts, sizeof facts) | 1U;
 }
 
 /* Sends the lock's holder to a watcher whenever something has changed. Several changes between two
@@ -409,7 +409,7 @@ static void follow(struct call *call)
     const struct state_kv holder = holder_of(call);
     uint64_t lease = call->lease ? call->lease : holder.lease;
     lock_candidate_watch(call);
-    watch_marks(call, lease);
+    watch_flags(call, lease);
     uint64_t mark = news_of(call, &holder, lease);
     if (native_of(call)->last_sent != mark) {
         struct buf *json = call_text(call);
@@ -480,7 +480,7 @@ static void evict_now(struct call *call)
         return;
     }
     if (!r->force &&
-        lock_marks_of(call_state(call), native_lock_name(call), holder.lease).is_stuck) {
+        lock_flags_of(call_state(call), native_lock_name(call), holder.lease).is_stuck) {
         call_fail(call, -RD_EWOULD_LOSE_QUORUM,
                   "the holder cannot stop its work, which would continue beside the next holder. "
                   "raftctl locks says what is left: end that. If nothing of it can do harm, use "

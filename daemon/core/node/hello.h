@@ -9,6 +9,6 @@ struct node;
 
 /* Returns a hash that changes when our hello changes, or when node_hello_check() may give another
  * result. It is cheaper than building the hello. */
-uint64_t hello_mark(const struct node *n);
+uint64_t hello_fingerprint(const struct node *n);
 
 #endif

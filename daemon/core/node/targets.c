@@ -118,11 +118,11 @@ uint32_t node_targets(const struct node *n, struct node_target *out)
 
 /* Returns a hash that changes when the targets may have changed. It is cheaper than building the
  * list. */
-static uint64_t targets_mark(const struct node *n)
+static uint64_t targets_fingerprint(const struct node *n)
 {
-    uint64_t mark = hash64_mix(hello_mark(n), node_is_removed(n) ? 1 + n->refusals.count : 0);
+    uint64_t hash = hash64_mix(hello_fingerprint(n), node_is_removed(n) ? 1 + n->refusals.count : 0);
 
-    return hash64_mix(hash64_mix(mark, n->known.mark), n->addresses.mark);
+    return hash64_mix(hash64_mix(hash, n->known.edits), n->addresses.edits);
 }
 
 static void review_links(struct node *n)
@@ -139,12 +139,12 @@ static void review_links(struct node *n)
 
 bool targets_review(struct node *n)
 {
-    uint64_t mark = targets_mark(n);
+    uint64_t hash = targets_fingerprint(n);
 
-    if (mark == n->targets_mark) {
+    if (hash == n->targets_fingerprint) {
         return false;
     }
-    n->targets_mark = mark;
+    n->targets_fingerprint = hash;
     review_links(n);
     return true;
 }

@@ -90,7 +90,7 @@ void raft_start(struct raft *r, mono_ms now)
      * empty log does not rule that out, because heartbeats are acknowledged without entries. */
     uint32_t timeout = r->config.election_timeout_ms;
     if (r->term > 0 && r->loyal_ms < timeout) {
-        save_mark_hard(r); /* before anything is acknowledged with the longer timeout */
+        save_set_hard_dirty(r); /* before anything is acknowledged with the longer timeout */
     }
     r->loyal_ms = max_u32(r->loyal_ms, timeout);
     r->refuse_until = r->term > 0 ? now + r->loyal_ms : 0;
@@ -349,7 +349,7 @@ static int on_adopt(struct raft *r, const struct raft_event *e)
         return 0;
     }
     r->cluster = *e->found.cluster;
-    save_mark_hard(r);
+    save_set_hard_dirty(r);
     role_follow(r, r->term, 0, "joined a cluster", 0);
     return 0;
 }

@@ -62,7 +62,7 @@ static void enter_term(struct raft *r, raft_term term)
     r->term = term;
     r->vote = 0;
     r->vote_until = 0;
-    save_mark_hard(r);
+    save_set_hard_dirty(r);
 }
 
 void role_follow(struct raft *r, raft_term term, raft_id leader, const char *reason,

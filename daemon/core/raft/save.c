@@ -1,7 +1,7 @@
 /* Hands the caller what has to become durable, and records when it is durable. */
 #include "core/raft/internal.h"
 
-void save_mark_hard(struct raft *r)
+void save_set_hard_dirty(struct raft *r)
 {
     r->hard_dirty = true;
 }

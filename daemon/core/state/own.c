@@ -26,29 +26,29 @@ enum { YIELDS = 1, UNFIT = 2, AWARE = 4, PAUSABLE = 8, MEMBER_HEAD = 5 };
 
 /* Returns the internal key of one of a lease's flags. The key does not end with the lease id, so
  * that it cannot be taken for a lock candidate's key. */
-static struct own_key mark_key(enum own_mark mark, uint64_t lease)
+static struct own_key flag_key(enum candidate_flag flag, uint64_t lease)
 {
     struct own_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};
 
     key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
-                                   "lease-%" PRIx64 "-%d", lease, (int)mark);
+                                   "lease-%" PRIx64 "-%d", lease, (int)flag);
     return key;
 }
 
-static const struct kv_item *find_mark(const struct state *s, enum own_mark mark, uint64_t lease)
+static const struct kv_item *find_flag(const struct state *s, enum candidate_flag flag, uint64_t lease)
 {
-    const struct own_key key = mark_key(mark, lease);
+    const struct own_key key = flag_key(flag, lease);
 
     return kv_find(&s->map, key.bytes, key.size);
 }
 
 struct candidate_flags candidate_flags_find(const struct state *s, uint64_t lease)
 {
-    const struct kv_item *member = find_mark(s, OWN_MEMBER, lease);
+    const struct kv_item *member = find_flag(s, OWN_MEMBER, lease);
     struct cursor value =
         member ? cursor_over(kv_value(member), member->value_size) : cursor_over(NULL, 0);
     struct candidate_flags c = {.member = cursor_u32(&value)};
-    const struct kv_item *chosen = find_mark(s, OWN_CHOSEN, lease);
+    const struct kv_item *chosen = find_flag(s, OWN_CHOSEN, lease);
     uint8_t flags = cursor_u8(&value);
 
     c.key = value;
@@ -57,7 +57,7 @@ struct candidate_flags candidate_flags_find(const struct state *s, uint64_t leas
     c.is_aware = flags & AWARE;
     c.is_pausable = flags & PAUSABLE;
     c.is_evicted = own_is_evicted(s, lease);
-    c.is_asked = find_mark(s, OWN_ASKED, lease) != NULL;
+    c.is_asked = find_flag(s, OWN_ASKED, lease) != NULL;
     c.is_starting = chosen != NULL;
     c.named_at = member ? member->mod_revision : 0;
     c.chosen_at = chosen ? chosen->mod_revision : 0;
@@ -77,7 +77,7 @@ uint32_t own_count(const struct state *s, uint64_t lease)
 
 bool own_is_evicted(const struct state *s, uint64_t lease)
 {
-    return find_mark(s, OWN_EVICTED, lease) != NULL;
+    return find_flag(s, OWN_EVICTED, lease) != NULL;
 }
 
 bool own_is_named_by(const struct candidate_flags *c, const void *key, size_t key_size)
@@ -93,10 +93,10 @@ bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_
     return other && other->lease == lease && !own_is_named_by(&c, key, key_size);
 }
 
-struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_t lease,
+struct state_op candidate_flag_op(enum state_op_type type, enum candidate_flag flag, uint64_t lease,
                             struct own_key *memory)
 {
-    *memory = mark_key(mark, lease);
+    *memory = flag_key(flag, lease);
     return (struct state_op){
         .type = type, .key = memory->bytes, .key_size = memory->size, .lease = lease};
 }
@@ -104,7 +104,7 @@ struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_
 struct state_op own_member_put(uint64_t lease, const struct candidate_flags *c,
                                struct own_member *memory)
 {
-    struct state_op put = own_mark_op(STATE_OP_PUT, OWN_MEMBER, lease, &memory->key);
+    struct state_op put = candidate_flag_op(STATE_OP_PUT, OWN_MEMBER, lease, &memory->key);
 
     for (unsigned i = 0; i < 4; i++) { /* as buf_put_u32() */
         memory->value[i] = (uint8_t)(c->member >> (8 * i));
@@ -117,10 +117,10 @@ struct state_op own_member_put(uint64_t lease, const struct candidate_flags *c,
     return put;
 }
 
-struct span own_marks_span(uint64_t lease, struct own_key memory[2])
+struct span candidate_flags_span(uint64_t lease, struct own_key memory[2])
 {
-    memory[0] = mark_key(0, lease);
-    memory[1] = mark_key(OWN_MARKS, lease);
+    memory[0] = flag_key(0, lease);
+    memory[1] = flag_key(CANDIDATE_FLAG_COUNT, lease);
     return (struct span){memory[0].bytes, memory[1].bytes, memory[0].size, memory[1].size};
 }
 

@@ -51,12 +51,12 @@ uint32_t own_cut(const struct span *span, struct span parts[2]);
 
 /* ---- Flags: internal keys that describe a lock candidate, and end with its lease ---- */
 
-enum own_mark {
+enum candidate_flag {
     OWN_MEMBER,  /* the member through which the candidate has entered its queue */
     OWN_EVICTED, /* the leader does not renew the lease */
     OWN_ASKED,   /* the holder was asked to step down */
     OWN_CHOSEN,  /* chosen as the next holder, or has a check or units; until its work runs */
-    OWN_MARKS,
+    CANDIDATE_FLAG_COUNT,
 };
 
 /* The flags of a lock candidate's lease, decoded. A lease has one member, even if it is in several
@@ -87,11 +87,11 @@ bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_
 
 /* These three functions return an operation on one of a lease's flags, the put of its OWN_MEMBER
  * flag, and the span of all its flags. The results borrow from `memory`. */
-struct state_op own_mark_op(enum state_op_type type, enum own_mark mark, uint64_t lease,
+struct state_op candidate_flag_op(enum state_op_type type, enum candidate_flag flag, uint64_t lease,
                             struct own_key *memory);
 struct state_op own_member_put(uint64_t lease, const struct candidate_flags *c,
                                struct own_member *memory);
-struct span own_marks_span(uint64_t lease, struct own_key memory[2]);
+struct span candidate_flags_span(uint64_t lease, struct own_key memory[2]);
 
 /* ---- A member that is about to be removed counts as drained, while this key exists ---- */
 

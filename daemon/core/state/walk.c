@@ -100,10 +100,10 @@ static enum state_growth growth_by(const struct state_op *op, const struct state
         return op->ttl_s > STATE_SESSION_TTL_MAX_S ? STATE_GROWS_FOR_LONG : STATE_GROWS_BY_SESSION;
     }
     if (op->type != STATE_OP_PUT) {
-        return op->type == STATE_OP_GRANT ? STATE_GROWS_BY_CANDIDATE : STATE_GROWS_BY_MARKS;
+        return op->type == STATE_OP_GRANT ? STATE_GROWS_BY_CANDIDATE : STATE_GROWS_BY_FLAGS;
     }
     if (own_is_key(op->key, op->key_size)) {
-        return op->lease || replaces_record(outermost) ? STATE_GROWS_BY_MARKS
+        return op->lease || replaces_record(outermost) ? STATE_GROWS_BY_FLAGS
                                                        : STATE_GROWS_FOR_LONG;
     }
     return !is_alone && op->value_size <= STATE_CANDIDATE_VALUE_MAX && state_candidate_prefix(&kv)

@@ -30,7 +30,7 @@ enum {
 /* how a transaction may enlarge the state; the last value that applies counts */
 enum state_growth {
     /* by internal flags, the host in a job's record, or not at all */
-    STATE_GROWS_BY_MARKS,
+    STATE_GROWS_BY_FLAGS,
     STATE_GROWS_BY_CANDIDATE, /* by a lock candidate's key or lease */
     STATE_GROWS_BY_SESSION,    /* by a lone grant: a client of etcd may want a lock */
     STATE_GROWS_FOR_LONG,      /* by a lone grant with a longer TTL, or a new record */

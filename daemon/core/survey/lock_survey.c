@@ -193,7 +193,7 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
     const bool is_held = h.queue.length > 0, is_paused = pauses_find(state, name).revision != 0;
     const bool is_blocked = !is_held && !is_paused && h.has_outsider;
     const bool was_left = !is_held && !is_paused && r && lock_analysis_is_abandoned(r, s->now_ms);
-    const struct lock_marks m = lock_marks_of(state, name, h.queue.first.lease);
+    const struct lock_flags m = lock_flags_of(state, name, h.queue.first.lease);
     const struct service_record *service =
         services_find(node_services(s->node), SERVICE_LOCK, name);
     const bool is_critical = service && service_is_down(&service->status, (service_time)s->now);

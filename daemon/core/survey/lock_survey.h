@@ -58,8 +58,8 @@ struct lock_facts {
     uint64_t waiting, holders, failures;
     bool is_held, is_abandoned, is_flapping, is_stuck, is_paused, lacks_standby;
     bool has_leftover; /* as in struct lock_hosts */
-    bool is_down;      /* as in struct lock_marks, or the outage of its service is critical */
-    bool is_starting;  /* as in struct lock_marks, but not in a pause */
+    bool is_down;      /* as in struct lock_flags, or the outage of its service is critical */
+    bool is_starting;  /* as in struct lock_flags, but not in a pause */
     bool is_moving;    /* its holder is evicted, stopping or starting */
     bool is_blocked;   /* it is free, and a host waits outside the queue */
 };

@@ -10,7 +10,7 @@
 
 struct lock { /* all that the adapter needs to know of one lock */
     const struct lock_facts *facts;
-    struct lock_marks holder;
+    struct lock_flags holder;
     const struct state_lease *lease; /* the holder's lease; NULL if the lock is free */
     struct instance_facts reported;  /* what the holder has reported */
     uint32_t flags;                  /* flags of the holder's status record */
@@ -54,7 +54,7 @@ static struct lock lock_of(const struct scan_context *l, const struct lock_facts
     const struct lock_log *log = f->record ? f->record->log : nullptr;
     const struct lock_change *after = log ? log->changes + log->count : nullptr;
     struct lock k = {.facts = f,
-                     .holder = lock_marks_of(state, f->name, lease),
+                     .holder = lock_flags_of(state, f->name, lease),
                      .lease = state_lease(state, lease),
                      .reported = notes_facts(&note),
                      .flags = note.flags,

@@ -37,8 +37,8 @@ struct monitor {
     struct {
         struct monitor_calls calls;
         uint32_t count;
-        uint64_t mark;   /* overview_mark() as of the last overview */
-        mono_ms check_at; /* `mark` is not compared before this time */
+        uint64_t overview_hash;   /* overview_hash() as of the last overview */
+        mono_ms check_at; /* `overview_hash` is not compared before this time */
         mono_ms beat_at, overview_at;
     } viewers;
     uint32_t watchers, checks;

@@ -67,7 +67,7 @@ struct monitor_ops {
     void (*put_history)(void *server, struct buf *out);
     /* false if hidden */
     bool (*put_lock_history)(void *server, struct cursor name, struct buf *out);
-    uint64_t (*overview_mark)(void *server); /* a hash of leader, verdict, links and locks */
+    uint64_t (*overview_hash)(void *server); /* a hash of leader, verdict, links and locks */
     /* Registers a sidecar that has announced itself. `name` is a valid name, or NULL. Returns NULL
      * if there are too many names. Otherwise end_sidecar() gets the result when the stream ends,
      * which may be in monitor_close(). */

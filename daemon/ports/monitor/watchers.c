@@ -201,7 +201,7 @@ static void put_overview(struct monitor *m, bool is_ndjson)
 
 static void viewers_record_sent(struct monitor *m)
 {
-    m->viewers.mark = m->ops.overview_mark(m->ops.server);
+    m->viewers.overview_hash = m->ops.overview_hash(m->ops.server);
     m->viewers.overview_at = m->now + MONITOR_VIEW_MS;
     m->viewers.beat_at = m->now + MONITOR_VIEW_BEAT_MS;
 }
@@ -251,7 +251,7 @@ static void viewers_turn(struct monitor *m)
         return;
     }
     m->viewers.check_at = m->now + MONITOR_VIEW_MIN_MS;
-    if (m->ops.overview_mark(m->ops.server) != m->viewers.mark) {
+    if (m->ops.overview_hash(m->ops.server) != m->viewers.overview_hash) {
         /* Not at once, or each handover would show as a moment without a leader. */
         m->viewers.overview_at = mono_earlier(m->viewers.overview_at, m->viewers.check_at);
     }

@@ -94,10 +94,10 @@ static int read_exactly(struct reader *r, void *out, size_t size)
 /* Returns true if the file begins with the magic number of gzip, zstd, xz or bzip2. */
 static bool is_compressed(const uint8_t *head)
 {
-    static const char *const marks[] = {"\037\213", "\050\265\057\375", "\3757zXZ", "BZh"};
+    static const char *const signatures[] = {"\037\213", "\050\265\057\375", "\3757zXZ", "BZh"};
 
-    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
-        if (memcmp(head, marks[i], strlen(marks[i])) == 0) {
+    for (size_t i = 0; i < sizeof signatures / sizeof signatures[0]; i++) {
+        if (memcmp(head, signatures[i], strlen(signatures[i])) == 0) {
             return true;
         }
     }

@@ -61,9 +61,9 @@ static json_t *summary_json(const struct dir_summary *l)
                   "last_term", ctl_number(f->last_term), "last_chain",
                   json_sprintf("%016" PRIx64, f->last_chain), "entries_bytes",
                   ctl_number(f->entries_bytes), "journal_entries", ctl_number(f->journal_entries));
-    json_t *state = json_pack("{s:o, s:o, s:o}", "applied_index", ctl_number(f->mark.at.index),
-                              "revision", ctl_number(f->mark.revision), "digest",
-                              json_sprintf("%016" PRIx64, f->mark.digest));
+    json_t *state = json_pack("{s:o, s:o, s:o}", "applied_index", ctl_number(f->applied.at.index),
+                              "revision", ctl_number(f->applied.revision), "digest",
+                              json_sprintf("%016" PRIx64, f->applied.digest));
     json_t *members = json_pack(
         "{s:o, s:o, s:o, s:b}", "membership_index", ctl_number(f->membership_index), "members",
         members_json(&l->membership), "role", member ? json_string(role_text(member)) : json_null(),
@@ -136,10 +136,10 @@ static void put_text(const struct dir_summary *l, struct buf *out)
                    " of the entries, which the next start replays\n",
                    f->journal_entries);
     }
-    if (f->mark.at.index) {
+    if (f->applied.at.index) {
         buf_printf(
             out, "state     as of entry %" PRIu64 ", revision %" PRIu64 ", digest %016" PRIx64 "\n",
-            f->mark.at.index, f->mark.revision, f->mark.digest);
+            f->applied.at.index, f->applied.revision, f->applied.digest);
     } else {
         buf_put_str(out, "state     nothing on disk yet\n");
     }

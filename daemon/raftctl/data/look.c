@@ -14,7 +14,7 @@ static int load_row(void *state, const void *key, size_t key_size, const void *v
 
 int dir_load_state(struct store_offline *o, struct state *state)
 {
-    const struct store_mark *mark = &store_offline_found(o)->mark;
+    const struct store_applied *mark = &store_offline_found(o)->applied;
     int code = store_offline_rows(o, load_row, state);
 
     if (code == 0 && mark->at.index != 0) {
@@ -79,7 +79,7 @@ int new_store_create(const void *founding, void *answer)
     (void)answer;
     const struct store_beginning b = {.id = f->self.id,
                                       .cluster = f->cluster,
-                                      .mark = {.at = f->at,
+                                      .applied = {.at = f->at,
                                                .revision = state_revision(f->state),
                                                .digest = state_digest(f->state)},
                                       .membership = lone_membership,
@@ -94,7 +94,7 @@ int new_store_create(const void *founding, void *answer)
 
 static void verify_rows(struct store_offline *o, struct dir_summary *out)
 {
-    const struct store_mark *mark = &store_offline_found(o)->mark;
+    const struct store_applied *mark = &store_offline_found(o)->applied;
     struct state *state = state_new();
     int code = dir_load_state(o, state);
 
@@ -114,7 +114,7 @@ int dir_summary_from_store(struct store_offline *o, struct dir_summary *out)
 
     out->found = *f;
     out->found.base.membership = NULL;
-    out->found.mark.at.membership = NULL;
+    out->found.applied.at.membership = NULL;
     out->found.membership = NULL;
     out->state_is_bad = f->state_code != 0;
     if (f->membership) {

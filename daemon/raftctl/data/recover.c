@@ -286,12 +286,12 @@ static int write_snapshot(struct store_offline *o, const struct plan *p, struct 
         .anew = r->anew,
         .rows = rows,
         .rows_count = r->rows.count,
-        .mark = {.at = {.term = p->numbers.term, .membership = membership_encode(&p->after)},
+        .applied = {.at = {.term = p->numbers.term, .membership = membership_encode(&p->after)},
                  .revision = state_revision(r->state),
                  .digest = state_digest(r->state)}};
     int code = store_offline_replace_log(o, &state);
 
-    blob_unref(state.mark.at.membership);
+    blob_unref(state.applied.at.membership);
     mem_free(rows);
     return code;
 }
@@ -301,7 +301,7 @@ static int write_snapshot(struct store_offline *o, const struct plan *p, struct 
 static int carry_out(struct store_offline *o, const struct asked *a, struct plan *p)
 {
     struct replay r = {.state = state_new(),
-                       .anew = p->summary.state_is_bad || p->summary.found.mark.at.index == 0,
+                       .anew = p->summary.state_is_bad || p->summary.found.applied.at.index == 0,
                        .error = &p->refused};
     int code = r.anew ? 0 : dir_load_state(o, r.state);
 

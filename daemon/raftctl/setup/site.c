@@ -32,7 +32,7 @@ static const char *const file_names[SITE_FILES] = {[SITE_CA_KEY] = "ca.key",
                                                    [SITE_KEY] = "node.key",
                                                    [SITE_CERT] = "node.crt",
                                                    [SITE_CA] = "ca.crt",
-                                                   [SITE_MARK] = TLS_UNFINISHED};
+                                                   [HOST_UNFINISHED] = TLS_UNFINISHED};
 
 bool site_has(const struct site *s, enum site_file file)
 {
@@ -184,7 +184,7 @@ static const char *out_of_reach(const struct site *s, char socket_dir[SITE_PATH_
         const char *path;
         int mode;
     } needs[] = {{s->config, R_OK},
-                 {s->files[SITE_MARK], F_OK},
+                 {s->files[HOST_UNFINISHED], F_OK},
                  {s->data_dir, F_OK},
                  {socket_dir, s->is_service ? F_OK : W_OK}};
 
@@ -270,7 +270,7 @@ static void read_settings(struct site *s)
     s->id = given.is_given ? (uint32_t)id : tls_node_id(cert.value);
     s->has_tls = cert.value[0] != 0;
     s->is_template = cert.is_in_file && s->has_tls && !given.is_given;
-    s->is_unfinished = site_has(s, SITE_MARK);
+    s->is_unfinished = site_has(s, HOST_UNFINISHED);
     find_data_dir(s);
     if (!given.is_given && s->plan.exists) {
         s->id = config_find_id(s->data_dir, cert.value);
@@ -604,7 +604,7 @@ static int lock_new_dir(struct site *s, struct ctl_error *e)
     int code = place_make_dir(s->dir, (struct file_permissions){geteuid(), getegid(), 0755}, e);
 
     code = code ? code : lock(s, e);
-    if (code == 0 && (access(s->config, F_OK) == 0 || site_has(s, SITE_MARK))) {
+    if (code == 0 && (access(s->config, F_OK) == 0 || site_has(s, HOST_UNFINISHED))) {
         return ctl_fail(e, -RD_ENOT_READY,
                         "another raftctl init or join has written to %s meanwhile. Repeat the "
                         "command to see what it has left",
@@ -619,7 +619,7 @@ int site_begin(struct site *s, const char *command, struct ctl_error *e)
     int code = s->lock < 0 ? lock_new_dir(s, e) : 0;
 
     buf_printf(&text, "raftctl %s was interrupted. Repeat it.\ncommand=%s\n", command, command);
-    code = code ? code : site_write(s, SITE_MARK, &text, e);
+    code = code ? code : site_write(s, HOST_UNFINISHED, &text, e);
     buf_done(&text);
     return code;
 }
@@ -628,7 +628,7 @@ bool site_was_joining(const struct site *s)
 {
     struct buf text = BUF_INIT;
     struct ctl_error ignored;
-    const bool was = site_read(s->files[SITE_MARK], &text, NULL, &ignored) == 0 &&
+    const bool was = site_read(s->files[HOST_UNFINISHED], &text, NULL, &ignored) == 0 &&
                      (strstr(buf_str(&text), "\ncommand=join\n") ||
                       strstr(buf_str(&text), "raftctl join")); /* as 0.7.0 stored it */
 
@@ -678,5 +678,5 @@ int site_add_tls(struct site *s, const struct invitation *in, struct ctl_error *
 
 int site_end(const struct site *s, struct ctl_error *e)
 {
-    return place_remove(s->files[SITE_MARK], e);
+    return place_remove(s->files[HOST_UNFINISHED], e);
 }

@@ -19,7 +19,7 @@
 #include "raftctl/setup/node_data.h"
 #include "raftctl/setup/settings_plan.h"
 
-enum site_file { SITE_CA_KEY, SITE_KEY, SITE_CERT, SITE_CA, SITE_MARK, SITE_FILES };
+enum site_file { SITE_CA_KEY, SITE_KEY, SITE_CERT, SITE_CA, HOST_UNFINISHED, SITE_FILES };
 
 enum { SITE_PATH_SIZE = PATH_MAX + 32 };
 

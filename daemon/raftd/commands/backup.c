@@ -174,7 +174,7 @@ static void send_beginning(struct server *s, struct slot *slot)
     piece_begin(s, STREAM_ORIGIN);
     stream_put_origin(&s->json, &origin);
     piece_end(s, slot);
-    node_mark_head(&slot->backup->mark, &head);
+    node_snapshot_head(&slot->backup->mark, &head);
     piece_begin(s, STREAM_HEAD);
     stream_put_head(&s->json, &head);
     piece_end(s, slot);

@@ -11,7 +11,7 @@ struct backup {        /* a backup that a client receives */
     mono_ms until;     /* deadline for the first piece */
     raft_index wanted; /* the rows on disk have to be as of this entry; 0: not known yet */
     void *snapshot;    /* the reader of the rows; NULL until it is opened */
-    struct node_mark mark;
+    struct state_position mark;
     mono_ms began, moved;
     uint32_t checkpoint_failures; /* the server's count when `wanted` was set */
     uint64_t sent;                /* bytes of the stream */
@@ -22,7 +22,7 @@ struct backup {        /* a backup that a client receives */
 struct slot_lock {     /* a request for the state of a lock */
     struct blob *name; /* owned; NULL for other kinds of requests */
     uint64_t read;     /* number of the first read that begins after the request */
-    uint64_t last_hash;     /* mark_of() the last answer; 0 if none was sent */
+    uint64_t last_hash;     /* state_hash_of() the last answer; 0 if none was sent */
 };
 
 struct slot_change { /* a change of the membership or leader, and what was known at its start */

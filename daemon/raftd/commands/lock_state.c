@@ -13,15 +13,15 @@ enum { BEAT_MS = 250 };
 enum { SEARCHED_PER_MS = 100 };
 
 /* Returns a nonzero hash of the lock state that the client would get, to detect changes. */
-static uint64_t mark_of(const struct server *s, const struct slot *slot, bool is_certain)
+static uint64_t state_hash_of(const struct server *s, const struct slot *slot, bool is_certain)
 {
     const struct state_kv holder = lock_holder(node_state(s->node), slot->lock.name);
     const struct cursor name = cursor_over(slot->lock.name->data, slot->lock.name->size);
-    const struct lock_marks m = lock_marks_of(node_state(s->node), name, holder.lease);
-    const uint64_t marks[] = {m.member,   m.is_evicted, m.is_stopping, m.is_starting,
+    const struct lock_flags m = lock_flags_of(node_state(s->node), name, holder.lease);
+    const uint64_t flags[] = {m.member,   m.is_evicted, m.is_stopping, m.is_starting,
                               m.is_stuck, m.paused_at,  m.is_down,     m.is_failing};
 
-    return is_certain ? hash64(lock_mark(&holder), marks, sizeof marks) | 2U : 1;
+    return is_certain ? hash64(lock_holder_hash(&holder), flags, sizeof flags) | 2U : 1;
 }
 
 /* Sends the lock state in `s->json` as the final reply. */
@@ -49,11 +49,11 @@ static void send_lock_states(void *server, void *client, const char *unconfirmed
         if (!slot->lock.name) {
             continue;
         }
-        uint64_t mark = mark_of(s, slot, !unconfirmed);
+        uint64_t hash = state_hash_of(s, slot, !unconfirmed);
         if (!unconfirmed && slot->lock.read > all->reads) {
             all->read_at = 0;
-        } else if (slot->lock.last_hash != mark) {
-            slot->lock.last_hash = mark;
+        } else if (slot->lock.last_hash != hash) {
+            slot->lock.last_hash = hash;
             commands_text_reset(&s->json);
             show_lock_state(s, slot->lock.name, unconfirmed, &s->json);
             slot->answer(s, slot);
@@ -75,7 +75,7 @@ static bool has_news(struct server *s)
     s->lock_states.search_at = s->now + s->lock_states.count / SEARCHED_PER_MS;
     s->lock_states.index = index;
     for (const struct slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
-        if (slot->lock.name && slot->lock.last_hash != mark_of(s, slot, true)) {
+        if (slot->lock.name && slot->lock.last_hash != state_hash_of(s, slot, true)) {
             return true;
         }
     }

@@ -37,7 +37,7 @@ static void count_row(void *audit, const struct store_row *row)
     audit_count(audit, row->key, row->key_size, row->value, row->value_size, row->deleted);
 }
 
-static bool matches_mark(void *audit, const struct store_mark *mark)
+static bool matches_mark(void *audit, const struct store_applied *mark)
 {
     return audit_matches(audit, mark->revision, mark->digest);
 }

@@ -223,7 +223,7 @@ struct server {
     enum server_room room; /* as it was logged last */
     mono_ms unbelieved_at; /* when an impossible message was last logged; 0: never */
 
-    struct store_mark mark; /* the log position and digest of the rows on disk, at the start */
+    struct store_applied mark; /* the log position and digest of the rows on disk, at the start */
     struct store_row *checkpoint_rows;
     uint32_t checkpoint_capacity;
     mono_ms checkpoint_at;  /* no checkpoint before this time */
@@ -326,10 +326,10 @@ void server_share_descriptors(struct server *s);
 /* snapshots.c: reads the rows on disk, for members and for backups; see struct node_source. */
 /* Installs the functions with which the node reads snapshots from the store. */
 void server_set_source(struct server *s);
-void *server_snapshot_open(struct server *s, struct node_mark *mark);
+void *server_snapshot_open(struct server *s, struct state_position *mark);
 /* Opens a snapshot of the state in memory, and stores its position in `mark`. Only backups use
  * it. */
-void *server_snapshot_of_memory(struct server *s, struct node_mark *mark);
+void *server_snapshot_of_memory(struct server *s, struct state_position *mark);
 /* Returns true if no snapshot can be opened now, because a closed one still waits for the disk. */
 bool server_snapshots_wait(const struct server *s);
 /* Returns true if the snapshot's next piece has been read from the disk. */

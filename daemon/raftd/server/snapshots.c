@@ -18,7 +18,7 @@ struct snapshot {
      * last. */
     struct store *store;
     struct store_snapshot *rows; /* NULL: not open */
-    struct store_mark mark;
+    struct store_applied mark;
     struct store_row next;
     int more; /* result of store_snapshot_next() for `next` */
     struct buf piece;
@@ -55,7 +55,7 @@ static void read_rows(void *job)
 /* Opens a snapshot of the rows on disk, and stores its position in `mark`. Returns NULL if it fails
  * or the disk is slow. The background job then continues, and brings the first pages into memory
  * for the next attempt. */
-void *server_snapshot_open(struct server *s, struct node_mark *mark)
+void *server_snapshot_open(struct server *s, struct state_position *mark)
 {
     if (server_snapshots_wait(s)) {
         return NULL;
@@ -75,18 +75,18 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
         server_snapshot_close(s, snapshot);
         return NULL;
     }
-    const struct store_mark *found = &snapshot->mark;
-    *mark = (struct node_mark){found->at, found->revision, found->digest, false};
+    const struct store_applied *found = &snapshot->mark;
+    *mark = (struct state_position){found->at, found->revision, found->digest, false};
     snapshot->mark.at = (struct raft_point){0}; /* the caller has its reference */
     background_job_begin(snapshot->job);
     return snapshot;
 }
 
-void *server_snapshot_of_memory(struct server *s, struct node_mark *mark)
+void *server_snapshot_of_memory(struct server *s, struct state_position *mark)
 {
     struct snapshot *snapshot = mem_zalloc(sizeof *snapshot);
 
-    *mark = node_applied_mark(s->node);
+    *mark = node_applied_position(s->node);
     snapshot->image = image_new(node_state(s->node), &mark->digest);
     return snapshot;
 }
@@ -103,7 +103,7 @@ bool server_snapshot_is_ready(void *snapshot)
     return s->image || !background_job_is_busy(s->job) || background_job_collect(s->job, 0);
 }
 
-static void *open_snapshot(void *arg, raft_id to, struct node_mark *mark)
+static void *open_snapshot(void *arg, raft_id to, struct state_position *mark)
 {
     struct server *s = arg;
 

@@ -27,13 +27,13 @@ static const char *const states[] = {HOLDER_STATES(WORD)};
 
 struct holder_view {
     struct state_kv holder; /* all zeros if there is no holder, or it is unknown */
-    struct lock_marks marks;
+    struct lock_flags flags;
     const char *state;
     bool is_here;   /* held through this node, by a holder that is not leaving */
     struct buf why; /* the reason if `is_here` is false */
 };
 
-static const char *phase_of(const struct lock_marks *m)
+static const char *phase_of(const struct lock_flags *m)
 {
     return m->is_evicted    ? states[HOLDER_EVICTED]
            : m->is_stuck    ? states[HOLDER_STUCK]
@@ -52,9 +52,9 @@ static struct holder_view holder_view_of(const struct server *s, const struct bl
         return out;
     }
     out.holder = lock_holder(node_state(s->node), name);
-    out.marks =
-        lock_marks_of(node_state(s->node), cursor_over(name->data, name->size), out.holder.lease);
-    const struct lock_marks *m = &out.marks;
+    out.flags =
+        lock_flags_of(node_state(s->node), cursor_over(name->data, name->size), out.holder.lease);
+    const struct lock_flags *m = &out.flags;
     const char *phase = phase_of(m);
     out.state = !out.holder.lease ? states[HOLDER_FREE] : phase ? phase : states[HOLDER_HELD];
     if (!out.holder.lease) {
@@ -91,7 +91,7 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
         jw_null(&j, "value");
     }
     jw_u64_or_null(&j, "fence", now.holder.lease != 0, now.holder.create_revision);
-    lock_put_marks(&j, s->node, &now.marks);
+    lock_put_flags(&j, s->node, &now.flags);
     if (!why_unconfirmed) {
         lock_put_pause(&j, s->node, cursor_over(name->data, name->size));
     }
@@ -100,7 +100,7 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
     buf_done(&now.why);
 }
 
-static const char *caveat_of(const struct lock_marks *m)
+static const char *caveat_of(const struct lock_flags *m)
 {
     return m->is_down       ? ", but the lock is paused and its service is down"
            : m->is_starting ? ", but the holder is starting"
@@ -116,7 +116,7 @@ static void answer_check(void *server, void *call, const char *why_unconfirmed)
     struct holder_view now = holder_view_of(s, monitor_lock_name(call), why_unconfirmed);
 
     if (now.is_here) {
-        buf_printf(&now.why, "held through this node%s", caveat_of(&now.marks));
+        buf_printf(&now.why, "held through this node%s", caveat_of(&now.flags));
     } else if (!why_unconfirmed && !s->config->http_show_locks) {
         now.why.size = 0;
         buf_put_str(&now.why, "not held through this node");
@@ -124,7 +124,7 @@ static void answer_check(void *server, void *call, const char *why_unconfirmed)
     if (now.is_here && s->config->http_show_locks) { /* scripts read the last word as the fence */
         buf_printf(&now.why, ", fence %" PRIu64, now.holder.create_revision);
     }
-    monitor_answer_lock(call, now.is_here && !now.marks.is_down, buf_str(&now.why));
+    monitor_answer_lock(call, now.is_here && !now.flags.is_down, buf_str(&now.why));
     buf_done(&now.why);
 }
 

@@ -148,7 +148,7 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     const struct state_kv *holder = &line->first;
     const struct cursor name = cursor_over(holder->key, line->name_size);
     const struct lock_record *record = lock_history_of(node_lock_history(v->node), holder);
-    const struct lock_marks marks = lock_marks_of(node_state(v->node), name, holder->lease);
+    const struct lock_flags flags = lock_flags_of(node_state(v->node), name, holder->lease);
     const struct note note = notes_find(node_state(v->node), name, holder->lease);
 
     put_name(j, holder->key, line->name_size);
@@ -157,7 +157,7 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     put_lease(j, node_state(v->node), holder->lease, v->access == LOCK_LIST_ALL);
     jw_u64(j, "waiting", line->length - 1);
     jw_flag(j, "value_cut", lock_history_cut(holder) < holder->value_size);
-    lock_put_marks(j, v->node, &marks);
+    lock_put_flags(j, v->node, &flags);
     put_why(j, v, note.why, note.public_why);
     lock_put_since(j, node_lock_history(v->node), holder);
     if (!changes && record && record->seen_ms) { /* the overview must be equal on all nodes */

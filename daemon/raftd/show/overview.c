@@ -124,7 +124,7 @@ bool show_lock_history_public(void *server, struct cursor name, struct buf *out)
 /* Returns a number that changes when the history of locks changes, but at most once in
  * LOCK_LIST_AGE_MS. An overview with many locks is large, so changes of locks may trigger only a
  * few of them per second. */
-static uint64_t locks_mark(struct server *s)
+static uint64_t locks_version(struct server *s)
 {
     struct server_lock_history *h = &s->lock_history;
     uint64_t edits = node_lock_history(s->node)->edits;
@@ -136,24 +136,24 @@ static uint64_t locks_mark(struct server *s)
     return h->shown;
 }
 
-uint64_t show_overview_mark(void *server)
+uint64_t show_overview_version(void *server)
 {
     struct server *s = server;
     const uint64_t own[] = {
         s->leaders.edits,  s->past.edits,      s->seen.state, s->seen.leader,
-        s->seen.is_leader, s->seen_membership, locks_mark(s), node_application_state(s->node)};
+        s->seen.is_leader, s->seen_membership, locks_version(s), node_application_state(s->node)};
     struct node_health health;
     struct node_links links;
 
     node_health_get(s->node, s->now, &health);
     node_links_get(s->node, &health, &links);
-    uint64_t mark = hash64(health.by, own, sizeof own);
-    mark = hash64(mark, links.mesh.lacks[MESH_LASTING], sizeof links.mesh.lacks[MESH_LASTING]);
+    uint64_t version = hash64(health.by, own, sizeof own);
+    version = hash64(version, links.mesh.lacks[MESH_LASTING], sizeof links.mesh.lacks[MESH_LASTING]);
     for (uint32_t i = 0; i < health.count; i++) {
         const struct node_member_health *m = &health.members[i];
         const uint64_t row[] = {m->ability, m->disk, net_is_connected(s->net, m->id)};
 
-        mark = hash64(mark, row, sizeof row);
+        version = hash64(version, row, sizeof row);
     }
-    return mark;
+    return version;
 }

@@ -53,7 +53,7 @@ bool show_is_starting(struct server *s);
 /* These three implement the callbacks of struct monitor_ops for the overview and the history. */
 void show_overview(void *server, struct buf *out);
 void show_history(void *server, struct buf *out);
-uint64_t show_overview_mark(void *server);
+uint64_t show_overview_version(void *server);
 /* Appends the overview as JSON for a privileged client, with nothing hidden. */
 void show_overview_all(struct server *s, struct buf *out);
 /* Appends the history as JSON for a privileged client, with nothing hidden. */

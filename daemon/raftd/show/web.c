@@ -293,5 +293,5 @@ struct monitor_ops show_web_ops(struct server *s)
                                 .put_overview = show_overview,
                                 .put_history = show_history,
                                 .put_lock_history = show_lock_history_public,
-                                .overview_mark = show_overview_mark};
+                                .overview_hash = show_overview_version};
 }

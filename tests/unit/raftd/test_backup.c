@@ -144,7 +144,7 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
 
 /* ---- The rows on disk, and the stream ---- */
 
-void *server_snapshot_open(struct server *s, struct node_mark *mark)
+void *server_snapshot_open(struct server *s, struct state_position *mark)
 {
     (void)s;
     (void)mark;
@@ -152,7 +152,7 @@ void *server_snapshot_open(struct server *s, struct node_mark *mark)
     return &fake;
 }
 
-void *server_snapshot_of_memory(struct server *s, struct node_mark *mark)
+void *server_snapshot_of_memory(struct server *s, struct state_position *mark)
 {
     (void)s;
     (void)mark;
@@ -187,9 +187,9 @@ int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct 
     return 0;
 }
 
-void node_mark_head(const struct node_mark *mark, struct stream_head *out)
+void node_snapshot_head(const struct state_position *position, struct stream_head *out)
 {
-    (void)mark;
+    (void)position;
     *out = (struct stream_head){0};
 }
 

@@ -61,13 +61,13 @@ struct state_kv lock_holder(const struct state *state, const struct blob *name)
 {
     return (struct state_kv){.lease = holder};
 }
-uint64_t lock_mark(const struct state_kv *kv)
+uint64_t lock_holder_hash(const struct state_kv *kv)
 {
     return kv->lease;
 }
-struct lock_marks lock_marks_of(const struct state *state, struct cursor name, uint64_t lease)
+struct lock_flags lock_flags_of(const struct state *state, struct cursor name, uint64_t lease)
 {
-    return (struct lock_marks){.member = 1};
+    return (struct lock_flags){.member = 1};
 }
 void show_lock_state(const struct server *s, const struct blob *name, const char *why_unconfirmed,
                      struct buf *out)

@@ -311,7 +311,7 @@ static void a_foreign_environment_is_refused(void **state)
 static void rows_without_a_log_keep_their_id(void **state)
 {
     struct store_config config = fixture_config(*state);
-    char name[] = STORE_NAME_MARK;
+    char name[] = STORE_NAME_APPLIED;
     struct store_info info;
 
     store_close(fixture_open(*state, &info));

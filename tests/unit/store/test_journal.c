@@ -313,7 +313,7 @@ static void recover_continues_after_the_journal(void **state)
     added->chain = raft_chain_after(rig.story.log.entries[1].chain, added);
     assert_int_equal(store_offline_open(rig.dir, true, &o), 0);
     const struct store_checkpoint snapshot = {
-        .mark.at = {.term = added->term, .membership = added->data}};
+        .applied.at = {.term = added->term, .membership = added->data}};
     assert_int_equal(store_offline_replace_log(o, &snapshot), 0);
     (void)rig_trim(3);
     store_offline_close(o);

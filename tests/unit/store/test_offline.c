@@ -48,7 +48,7 @@ static void a_valid_store_is_described(void **state)
     assert_int_equal(f->last_term, 1);
     assert_int_equal(f->term, 1);
     assert_int_equal(f->base.index, 0);
-    assert_int_equal(f->mark.at.index, 0);
+    assert_int_equal(f->applied.at.index, 0);
     assert_int_equal(f->state_code, 0);
     assert_true(uuid_is_set(&f->store));
     assert_true(f->last_chain != 0);
@@ -126,11 +126,11 @@ static void missing_files_are_found(void **state)
 
 /* ---- The state beside the log ---- */
 
-static void checkpoint(struct store *s, const struct store_mark *mark)
+static void checkpoint(struct store *s, const struct store_applied *mark)
 {
     const struct store_row row = {.key = "k", .key_size = 1, .value = "v", .value_size = 1};
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
-    const struct store_checkpoint f = {.anew = true, .rows = &row, .rows_count = 1, .mark = *mark};
+    const struct store_checkpoint f = {.anew = true, .rows = &row, .rows_count = 1, .applied = *mark};
     int code;
 
     store_state_submit(s, &f);
@@ -140,7 +140,7 @@ static void checkpoint(struct store *s, const struct store_mark *mark)
 }
 
 /* Three entries of term 1, the first a membership, and a state of entry 2, altered by `change`. */
-static uint64_t fill(const char *dir, struct store_mark mark, bool right_chain)
+static uint64_t fill(const char *dir, struct store_applied mark, bool right_chain)
 {
     struct fixture_log log = {0};
     struct store_info info;
@@ -176,16 +176,16 @@ static int count_row(void *arg, const void *key, size_t key_size, const void *va
 
 static void mark_membership_and_rows_are_found(void **state)
 {
-    const struct store_mark mark = {.at = {.index = 2, .term = 1}, .revision = 9, .digest = 8};
+    const struct store_applied mark = {.at = {.index = 2, .term = 1}, .revision = 9, .digest = 8};
     uint32_t rows = 0;
 
     uint64_t chain = fill(*state, mark, true);
     struct store_offline *o = open_sound(*state, false);
     const struct store_found *f = store_offline_found(o);
     assert_int_equal(f->state_code, 0);
-    assert_int_equal(f->mark.at.index, 2);
-    assert_int_equal(f->mark.revision, 9);
-    assert_int_equal(f->mark.digest, 8);
+    assert_int_equal(f->applied.at.index, 2);
+    assert_int_equal(f->applied.revision, 9);
+    assert_int_equal(f->applied.digest, 8);
     assert_int_equal(f->membership_index, 1);
     assert_memory_equal(f->membership->data, "who", 3);
     assert_true(f->last_chain == chain);
@@ -205,19 +205,19 @@ static void assert_misfit(const char *dir, const char *why)
 
 static void a_mark_of_another_chain_is_found(void **state)
 {
-    fill(*state, (struct store_mark){.at = {.index = 2, .term = 1}}, false);
+    fill(*state, (struct store_applied){.at = {.index = 2, .term = 1}}, false);
     assert_misfit(*state, "the entry there has another chain");
 }
 
 static void a_mark_ahead_of_the_log_is_found(void **state)
 {
-    fill(*state, (struct store_mark){.at = {.index = 9, .term = 1}}, false);
+    fill(*state, (struct store_applied){.at = {.index = 9, .term = 1}}, false);
     assert_misfit(*state, "the log holds no such entry");
 }
 
 static void a_mark_of_another_term_is_found(void **state)
 {
-    fill(*state, (struct store_mark){.at = {.index = 2, .term = 3}}, false);
+    fill(*state, (struct store_applied){.at = {.index = 2, .term = 3}}, false);
     assert_misfit(*state, "the log holds no such entry");
 }
 
@@ -231,8 +231,8 @@ static void assert_replaced(const char *dir, raft_index last)
     assert_int_equal(f->term, 1001);
     assert_int_equal(f->vote, FIXTURE_NODE);
     assert_int_equal(f->first, 0);
-    assert_int_equal(f->mark.at.index, last);
-    assert_int_equal(f->mark.revision, 5000);
+    assert_int_equal(f->applied.at.index, last);
+    assert_int_equal(f->applied.revision, 5000);
     assert_int_equal(f->last, last);
     assert_int_equal(f->last_term, 1001);
     assert_int_equal(f->membership_index, last);
@@ -251,7 +251,7 @@ static void replace_log(const char *dir)
     struct store_offline *o = open_sound(dir, true);
     struct blob *membership = blob_copy("new", 3);
     const struct store_checkpoint state = {
-        .mark = {.at = {.term = 1001, .membership = membership}, .revision = 5000}};
+        .applied = {.at = {.term = 1001, .membership = membership}, .revision = 5000}};
 
     assert_int_equal(store_offline_replace_log(o, &state), 0);
     blob_unref(membership);
@@ -260,7 +260,7 @@ static void replace_log(const char *dir)
 
 static void a_membership_is_added(void **state)
 {
-    fill(*state, (struct store_mark){.at = {.index = 2, .term = 1}}, true);
+    fill(*state, (struct store_applied){.at = {.index = 2, .term = 1}}, true);
     replace_log(*state);
     assert_replaced(*state, 4);
 }
@@ -271,7 +271,7 @@ static void after_a_snapshot_the_log_begins_there(void **state)
     struct blob *membership = blob_copy("who2", 4);
 
     fill(*state,
-         (struct store_mark){
+         (struct store_applied){
              .at = {.index = 9, .term = 1, .membership_index = 8, .membership = membership},
              .installed = true},
          false);

@@ -55,7 +55,7 @@ static int make(const char *dir)
     const struct store_beginning b = {
         .id = FIXTURE_NODE,
         .cluster = {{1, 2, 3}},
-        .mark = {.at = {.index = 40, .term = 6, .chain = 5, .membership_index = 40},
+        .applied = {.at = {.index = 40, .term = 6, .chain = 5, .membership_index = 40},
                  .revision = 30,
                  .digest = 4},
         .membership = membership_of,
@@ -96,8 +96,8 @@ static void assert_made(const char *dir)
     assert_int_equal(f->membership_index, 40);
     assert_memory_equal(f->membership->data, f->store.bytes, sizeof f->store.bytes);
     assert_int_equal(f->state_code, 0);
-    assert_int_equal(f->mark.revision, 30);
-    assert_int_equal(f->mark.digest, 4);
+    assert_int_equal(f->applied.revision, 30);
+    assert_int_equal(f->applied.digest, 4);
     assert_int_equal(store_offline_rows(o, count_row, &rows), 0);
     assert_int_equal(rows, 2);
     store_offline_close(o);

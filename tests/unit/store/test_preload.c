@@ -159,7 +159,7 @@ static int start(const char *dir)
     static const struct raft_point nothing;
     const struct store_config config = fixture_config(dir);
     struct store_info info;
-    struct store_mark mark = {0};
+    struct store_applied mark = {0};
     struct store *s = NULL;
     int code = store_open(&config, &s, &info);
 
@@ -179,7 +179,7 @@ static void put_rows(const char *dir)
 {
     static const struct store_row rows[] = {{"a", 1, "1", 1, false}, {"b", 1, "2", 1, false}};
     const struct store_checkpoint checkpoint = {
-        .rows = rows, .rows_count = 2, .mark = {.at = {.index = 1, .term = 1}}};
+        .rows = rows, .rows_count = 2, .applied = {.at = {.index = 1, .term = 1}}};
     struct store_info info;
     struct store *s = fixture_open(dir, &info);
 

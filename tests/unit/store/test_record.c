@@ -310,15 +310,15 @@ static void the_beginning_of_the_log_comes_back(void **state)
 
 static void a_mark_comes_back(void **state)
 {
-    struct store_mark mark = {
+    struct store_applied mark = {
         .at = a_point("members"), .revision = 5, .digest = UINT64_MAX, .installed = true};
-    struct store_mark got;
+    struct store_applied got;
     struct buf out = BUF_INIT;
 
     (void)state;
     for (int i = 0; i < 2; i++) {
-        store_record_put_mark(&mark, &out);
-        assert_null(store_record_get_mark(out.data, out.size, &got));
+        store_record_put_applied(&mark, &out);
+        assert_null(store_record_get_applied(out.data, out.size, &got));
         assert_int_equal(got.at.index, mark.at.index);
         assert_memory_equal(got.at.membership->data, "members", 7);
         assert_int_equal(got.revision, 5);
@@ -335,10 +335,10 @@ static void a_mark_comes_back(void **state)
 static bool is_refused(bool mark, const struct buf *record, size_t size)
 {
     uint8_t *copy = mem_dup(record->data, size ? size : 1); /* a copy of exactly this size */
-    struct store_mark m;
+    struct store_applied m;
     struct raft_point p;
     const char *why =
-        mark ? store_record_get_mark(copy, size, &m) : store_record_get_base(copy, size, &p);
+        mark ? store_record_get_applied(copy, size, &m) : store_record_get_base(copy, size, &p);
 
     mem_free(copy);
     return why != NULL;
@@ -346,12 +346,12 @@ static bool is_refused(bool mark, const struct buf *record, size_t size)
 
 static void damaged_points_are_refused(void **state)
 {
-    struct store_mark mark = {.at = a_point("members"), .revision = 5};
+    struct store_applied mark = {.at = a_point("members"), .revision = 5};
     struct buf records[2] = {BUF_INIT, BUF_INIT};
 
     (void)state;
     store_record_put_base(&mark.at, &records[0]);
-    store_record_put_mark(&mark, &records[1]);
+    store_record_put_applied(&mark, &records[1]);
     for (int i = 0; i < 2; i++) {
         struct buf *r = &records[i];
         for (size_t size = 0; size < r->size; size++) {

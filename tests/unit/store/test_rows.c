@@ -57,7 +57,7 @@ static void checkpoint(struct store *s, bool anew, const struct store_row *rows,
         .anew = anew,
         .rows = rows,
         .rows_count = count,
-        .mark = {.at = {.index = index, .term = 3}, .revision = 4, .digest = 5}};
+        .applied = {.at = {.index = index, .term = 3}, .revision = 4, .digest = 5}};
 
     assert_true(store_state_is_idle(s));
     store_state_submit(s, &f);
@@ -67,7 +67,7 @@ static void checkpoint(struct store *s, bool anew, const struct store_row *rows,
 static raft_index load(const char *dir, struct seen *seen)
 {
     struct store_info info;
-    struct store_mark mark;
+    struct store_applied mark;
     struct store *s = fixture_open(dir, &info);
 
     *seen = (struct seen){0};
@@ -176,7 +176,7 @@ static void the_running_checkpoint_is_finished_at_the_end(void **state)
         .anew = true,
         .rows = rows,
         .rows_count = 1,
-        .mark = {.at = {.index = 7, .term = 3}, .revision = 4, .digest = 5}};
+        .applied = {.at = {.index = 7, .term = 3}, .revision = 4, .digest = 5}};
 
     struct store *s = fixture_open(*state, &info);
     assert_int_equal(store_start(s), 0);
@@ -197,7 +197,7 @@ static void a_checkpoint_that_does_not_fit_changes_nothing(void **state)
         {.key = "a", .key_size = 1, .deleted = true},
         {.key = "b", .key_size = 1, .value = big, .value_size = sizeof big}};
     const struct store_checkpoint f = {
-        .rows = large, .rows_count = 2, .mark = {.at = {.index = 9}}};
+        .rows = large, .rows_count = 2, .applied = {.at = {.index = 9}}};
     struct store_config config = fixture_config(*state);
     struct store *s;
     int code = 0;
@@ -235,7 +235,7 @@ static void take_staged(struct store *s, const struct store_row *last, raft_inde
                .takes_staged = true,
                .rows = last,
                .rows_count = 1,
-               .mark = {.at = {.index = index, .term = 3}, .revision = 4, .digest = 5}});
+               .applied = {.at = {.index = index, .term = 3}, .revision = 4, .digest = 5}});
     wait_checkpoint(s);
 }
 
@@ -259,7 +259,7 @@ static void staged_rows_replace_the_old_ones_at_once(void **state)
 {
     static char large[20000];
     struct store_info info;
-    struct store_mark mark;
+    struct store_applied mark;
     struct store_row read;
     struct seen seen;
     const struct store_row old[] = {row("a", "1"), {"b", 1, large, sizeof large, false}};
@@ -334,7 +334,7 @@ static void drop_record(MDB_txn *txn, MDB_dbi named, void *name)
 static void damage_is_found_out(const char *dir, fixture_edit_cb *damage)
 {
     struct store_info info;
-    struct store_mark mark;
+    struct store_applied mark;
     struct seen seen = {0};
     const struct store_row rows[] = {row("a", "1")};
 
@@ -342,7 +342,7 @@ static void damage_is_found_out(const char *dir, fixture_edit_cb *damage)
     assert_int_equal(store_start(s), 0);
     checkpoint(s, true, rows, 1, 7);
     store_close(s);
-    fixture_edit(dir, "state", damage, (char[]){STORE_NAME_MARK});
+    fixture_edit(dir, "state", damage, (char[]){STORE_NAME_APPLIED});
     s = fixture_open(dir, &info);
     fixture_capture_begin();
     assert_int_equal(store_state_load(s, see, &seen, &mark), -RD_ECORRUPT);
@@ -365,7 +365,7 @@ static void checkpoint_in_format_2(void *dir)
 {
     const struct store_row one = row("a", "1");
     const struct store_checkpoint f = {
-        .format = 2, .rows = &one, .rows_count = 1, .mark.at.index = 7};
+        .format = 2, .rows = &one, .rows_count = 1, .applied.at.index = 7};
     struct store_env env;
 
     assert_int_equal(store_env_open(dir, STORE_ENV_STATE, FIXTURE_MAP_SIZE, &env), 0);

@@ -47,7 +47,7 @@ static void sum_count(void *sum, const struct store_row *row)
     *(uint64_t *)sum += row->deleted ? 0 - hash_of(row) : hash_of(row);
 }
 
-static bool sum_matches(void *sum, const struct store_mark *mark)
+static bool sum_matches(void *sum, const struct store_applied *mark)
 {
     return *(uint64_t *)sum == mark->digest;
 }
@@ -89,7 +89,7 @@ static void checkpoint(uint32_t every, bool anew)
         t.hashes[i] = row->deleted ? 0 : hash_of(row);
         t.digest += t.hashes[i];
     }
-    c.mark = (struct store_mark){.at = {.index = ++t.index, .term = 1}, .digest = t.digest};
+    c.applied = (struct store_applied){.at = {.index = ++t.index, .term = 1}, .digest = t.digest};
     submit(&c);
 }
 
@@ -193,7 +193,7 @@ static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
     }
     submit(&(struct store_checkpoint){
         .takes_staged = true,
-        .mark = {.at = {.index = ++t.index, .term = 1}, .digest = hash_of(&row)}});
+        .applied = {.at = {.index = ++t.index, .term = 1}, .digest = hash_of(&row)}});
     while (!store_scrub_step(t.store, &found)) {
     }
     assert_int_equal(found.status, STORE_INTACT);

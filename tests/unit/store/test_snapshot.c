@@ -28,10 +28,10 @@ static void checkpoint(struct store *s, raft_index index, uint32_t from, uint32_
     struct store_checkpoint f = {.anew = anew, .rows = rows + from, .rows_count = count};
     int code;
 
-    f.mark.at = (struct raft_point){.index = index, .term = 2, .chain = 7, .membership_index = 1};
-    f.mark.at.membership = blob_copy("members", 7);
-    f.mark.revision = index;
-    f.mark.installed = index % 2;
+    f.applied.at = (struct raft_point){.index = index, .term = 2, .chain = 7, .membership_index = 1};
+    f.applied.at.membership = blob_copy("members", 7);
+    f.applied.revision = index;
+    f.applied.installed = index % 2;
     for (uint32_t i = 0; i < ROWS; i++) {
         (void)snprintf(keys[i], sizeof keys[i], "key%05u", i);
         memset(values[i], 0, VALUE_SIZE);
@@ -42,7 +42,7 @@ static void checkpoint(struct store *s, raft_index index, uint32_t from, uint32_
     assert_int_equal(poll(&ready, 1, 10000), 1);
     assert_true(store_state_completed(s, &code));
     assert_int_equal(code, 0);
-    raft_point_done(&f.mark.at);
+    raft_point_done(&f.applied.at);
 }
 
 /* About 28 MB, all rows replaced. */
@@ -50,10 +50,10 @@ static void checkpoint_large(struct store *s, raft_index index)
 {
     static uint8_t value[90000];
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
-    struct store_checkpoint f = {.rows = rows, .rows_count = ROWS, .mark = {.revision = index}};
+    struct store_checkpoint f = {.rows = rows, .rows_count = ROWS, .applied = {.revision = index}};
     int code;
 
-    f.mark.at = (struct raft_point){.index = index, .term = 2, .chain = 7};
+    f.applied.at = (struct raft_point){.index = index, .term = 2, .chain = 7};
     for (uint32_t i = 0; i < ROWS; i++) {
         (void)snprintf(keys[i], sizeof keys[i], "key%05u", i);
         rows[i] = (struct store_row){keys[i], strlen(keys[i]), value, sizeof value, false};
@@ -76,7 +76,7 @@ static struct store *start(const char *dir)
 static void no_snapshot_without_a_checkpoint(void **state)
 {
     struct store *s = start(*state);
-    struct store_mark mark;
+    struct store_applied mark;
 
     assert_null(store_snapshot_open(s, &mark));
     assert_int_equal(mark.at.index, 0);
@@ -87,7 +87,7 @@ static void a_snapshot_does_not_change(void **state)
 {
     struct store *s = start(*state);
     struct store_snapshot *snapshots[3];
-    struct store_mark mark;
+    struct store_applied mark;
     struct store_row row;
 
     checkpoint(s, 10, 0, ROWS, true);
@@ -134,7 +134,7 @@ static void a_snapshot_does_not_change(void **state)
 static void a_snapshot_has_to_be_closed_when_the_file_grows(void **state)
 {
     struct store *s = start(*state);
-    struct store_mark mark;
+    struct store_applied mark;
     struct store_row row;
     raft_index index = 2;
     int code = 1;
@@ -163,7 +163,7 @@ static void a_snapshot_has_to_be_closed_when_the_file_grows(void **state)
 static void a_large_state_may_be_read_for_longer(void **state)
 {
     struct store *s = start(*state);
-    struct store_mark mark;
+    struct store_applied mark;
     struct store_row row;
 
     checkpoint_large(s, 1);

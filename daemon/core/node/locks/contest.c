@@ -70,7 +70,7 @@ struct blob *lock_queue_enter(const struct lock_queue_entry *c, const void *valu
     struct state_op put = own_op(c, STATE_OP_PUT);
     struct blob *first = c->only_candidates ? delete_if_detached(c) : NULL;
     struct state_txn txn;
-    struct own_member mark;
+    struct own_member flag;
 
     put.value = value;
     put.value_size = (uint32_t)value_size;
@@ -86,7 +86,7 @@ struct blob *lock_queue_enter(const struct lock_queue_entry *c, const void *valu
     txn.ops[txn.ops_count++] = put;
     txn.ops[txn.ops_count++] = own_op(c, STATE_OP_RANGE);
     if (c->member) {
-        txn.ops[txn.ops_count++] = member_put(c, &mark);
+        txn.ops[txn.ops_count++] = member_put(c, &flag);
     }
     for (uint32_t i = 0; c->more && i < c->more->ops_count; i++) {
         txn.ops[txn.ops_count++] = c->more->ops[i];
@@ -99,9 +99,9 @@ struct blob *lock_queue_enter(const struct lock_queue_entry *c, const void *valu
 struct blob *lock_queue_update_flag(const struct lock_queue_entry *c, const struct state *state)
 {
     const struct candidate_flags known = candidate_flags_find(state, c->lease);
-    struct own_member mark;
+    struct own_member flag;
     struct state_txn txn;
-    const struct state_op put = member_put(c, &mark);
+    const struct state_op put = member_put(c, &flag);
 
     if (!c->member ||
         (known.member == c->member && known.yields == c->yields && known.is_unfit == c->is_unfit &&

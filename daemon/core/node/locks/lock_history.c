@@ -221,10 +221,10 @@ static void set_value(struct lock_change *change, const struct state_kv *holder)
 
 /* Returns true if a lease has this flag, or had it until the current entry. The flags of a lease
  * are deleted in the same entry as the lease. */
-static bool was_marked(const struct state *state, enum own_mark mark, uint64_t lease)
+static bool was_marked(const struct state *state, enum candidate_flag mark, uint64_t lease)
 {
     struct own_key memory;
-    const struct state_op op = own_mark_op(STATE_OP_PUT, mark, lease, &memory);
+    const struct state_op op = candidate_flag_op(STATE_OP_PUT, mark, lease, &memory);
     struct state_kv found;
 
     return state_get(state, op.key, op.key_size, &found) ||

@@ -12,13 +12,13 @@ int node_restore_row(struct node *n, const void *key, size_t key_size, const voi
     return state_load_row(n->state, key, key_size, value, value_size);
 }
 
-int node_restore_applied(struct node *n, const struct node_mark *mark)
+int node_restore_applied(struct node *n, const struct state_position *position)
 {
     int code =
-        state_load_done(n->state, mark->at.index, mark->at.term, mark->revision, mark->digest);
+        state_load_done(n->state, position->at.index, position->at.term, position->revision, position->digest);
 
-    code = code ? code : raft_restore_applied(n->raft, &mark->at, mark->installed);
-    n->checkpoint.index = code ? 0 : mark->at.index;
+    code = code ? code : raft_restore_applied(n->raft, &position->at, position->installed);
+    n->checkpoint.index = code ? 0 : position->at.index;
     return code;
 }
 
@@ -121,13 +121,13 @@ bool node_checkpoint_wanted(const struct node *n)
     return applied != n->checkpoint.index && view.saved >= applied;
 }
 
-struct node_mark node_applied_mark(struct node *n)
+struct state_position node_applied_position(struct node *n)
 {
-    struct node_mark mark = {.revision = state_revision(n->state),
+    struct state_position position = {.revision = state_revision(n->state),
                              .digest = state_digest(n->state)};
 
-    raft_point_get(n->raft, state_index(n->state), &mark.at);
-    return mark;
+    raft_point_get(n->raft, state_index(n->state), &position.at);
+    return position;
 }
 
 const struct node_checkpoint *node_checkpoint_take(struct node *n)
@@ -149,7 +149,7 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
         hand->level = state_level(n->state);
         hand->anew = n->checkpoint.index == 0;
         swap_rows(&hand->rows, &n->checkpoint.rows);
-        hand->mark = node_applied_mark(n);
+        hand->position = node_applied_position(n);
     }
     return hand;
 }
@@ -158,7 +158,7 @@ const struct node_checkpoint *node_checkpoint_take(struct node *n)
  * whole state. */
 static void checkpoint_done(struct node *n)
 {
-    raft_point_done(&n->checkpoint.hand.mark.at);
+    raft_point_done(&n->checkpoint.hand.position.at);
     state_rows_done(&n->checkpoint.hand.rows);
 }
 
@@ -182,7 +182,7 @@ void node_checkpointed(struct node *n)
         state_rows_done(&c->rows); /* these belong to the state before the snapshot */
         snapshot_receive_written(n);
     } else {
-        c->index = c->hand.mark.at.index;
+        c->index = c->hand.position.at.index;
     }
     checkpoint_done(n);
     checkpoint_turn(n);
@@ -211,5 +211,5 @@ void checkpoint_free(struct node *n)
     state_rows_done(&n->checkpoint.rows);
     state_rows_done(&n->checkpoint.hand.rows);
     buf_done(&n->checkpoint.hand.summary);
-    raft_point_done(&n->checkpoint.hand.mark.at);
+    raft_point_done(&n->checkpoint.hand.position.at);
 }

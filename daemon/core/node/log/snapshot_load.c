@@ -15,9 +15,9 @@ bool node_has_keys(const struct node *n)
     return !state_is_shed(n->state);
 }
 
-void snapshot_load_begin(struct node *n, const struct node_mark *mark)
+void snapshot_load_begin(struct node *n, const struct state_position *position)
 {
-    n->load.mark = mark;
+    n->load.position = position;
     n->load.due = n->now;
 }
 
@@ -54,7 +54,7 @@ static void fail(struct node *n)
     (void)snprintf(why, sizeof why,
                    "the snapshot as of entry %" PRIu64 " was written to disk, but cannot be read "
                    "back: check the disk, and start raftd again",
-                   n->load.mark->at.index);
+                   n->load.position->at.index);
     output_fail(n, -RD_ECORRUPT, why);
     snapshot_load_close(n);
 }
@@ -62,7 +62,7 @@ static void fail(struct node *n)
 static void open_reader(struct node *n)
 {
     struct snapshot_load *l = &n->load;
-    struct node_mark found = {0};
+    struct state_position found = {0};
 
     l->reader = n->outgoing.source.open(n->outgoing.source.arg, n->config.raft.id, &found);
     raft_point_done(&found.at); /* the digest shows whether these are the right rows */
@@ -82,7 +82,7 @@ static int load_row(void *state, const void *key, size_t key_size, const void *v
 static void read_piece(struct node *n)
 {
     struct snapshot_load *l = &n->load;
-    const struct node_mark *mark = l->mark;
+    const struct state_position *position = l->position;
     struct buf *piece = &n->scratch;
 
     piece->size = 0;
@@ -95,8 +95,8 @@ static void read_piece(struct node *n)
         wait_for_source(n);
     } else if (more < 0 ||
                (piece->size > 0 && stream_each_row(piece->data, piece->size, load_row, l->state)) ||
-               (more == 0 && state_load_done(l->state, mark->at.index, mark->at.term,
-                                             mark->revision, mark->digest))) {
+               (more == 0 && state_load_done(l->state, position->at.index, position->at.term,
+                                             position->revision, position->digest))) {
         fail(n);
     } else if (more == 0) {
         close_reader(n);
@@ -116,7 +116,7 @@ void snapshot_load_turn(struct node *n)
         l->unneeded = NULL;
         snapshot_load_discard(n, unneeded);
     }
-    if (!l->mark || l->unneeded || !n->outgoing.source.open || (!l->reader && n->now < l->due)) {
+    if (!l->position || l->unneeded || !n->outgoing.source.open || (!l->reader && n->now < l->due)) {
         return;
     }
     l->due = n->now;
@@ -140,14 +140,14 @@ struct state *snapshot_load_take(struct node *n)
 mono_ms snapshot_load_deadline(const struct node *n)
 {
     return n->load.unneeded                          ? n->now
-           : n->load.mark && n->outgoing.source.open ? n->load.due
+           : n->load.position && n->outgoing.source.open ? n->load.due
                                                      : UINT64_MAX;
 }
 
 void snapshot_load_close(struct node *n)
 {
     close_reader(n);
-    n->load.mark = NULL;
+    n->load.position = NULL;
 }
 
 void snapshot_load_free(struct node *n)

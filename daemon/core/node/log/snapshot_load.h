@@ -6,7 +6,7 @@
 #include "core/node/node.h"
 
 struct snapshot_load {
-    const struct node_mark *mark; /* identifies the rows to load; NULL if there are none */
+    const struct state_position *position; /* identifies the rows to load; NULL if there are none */
     void *reader;                 /* opened at the node's source; NULL if not open */
     struct state *state;          /* the rows that were read so far */
     bool is_complete;
@@ -16,8 +16,8 @@ struct snapshot_load {
 };
 
 void snapshot_load_begin(struct node *n,
-                         /* Starts to load the stored snapshot. Borrows `mark` until the end. */
-                         const struct node_mark *mark);
+                         /* Starts to load the stored snapshot. Borrows `position` until the end. */
+                         const struct state_position *position);
 void snapshot_load_turn(struct node *n);
 /* Returns the loaded state, which the caller then owns, and ends the load. Returns NULL if the
  * state is not complete yet. */

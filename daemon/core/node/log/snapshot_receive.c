@@ -41,7 +41,7 @@ static void snapshot_receive_drop(struct node *n)
     audit_free(in->audit);
     state_rows_done(&in->rows);
     buf_done(&in->history);
-    raft_point_done(&in->mark.at);
+    raft_point_done(&in->position.at);
     *in = (struct snapshot_receive){0};
 }
 
@@ -100,7 +100,7 @@ static int take_head(struct node *n, const struct blob *data)
     } else {
         in->state = state_new();
     }
-    in->mark = (struct node_mark){
+    in->position = (struct state_position){
         .at = {.index = head.index,
                .term = head.term,
                .chain = head.chain,
@@ -138,12 +138,12 @@ static void take_history(struct node *n)
 
 static int check_digest(struct snapshot_receive *in)
 {
-    const struct node_mark *mark = &in->mark;
+    const struct state_position *position = &in->position;
 
     if (in->audit) {
-        return audit_matches(in->audit, mark->revision, mark->digest) ? 0 : -RD_ECORRUPT;
+        return audit_matches(in->audit, position->revision, position->digest) ? 0 : -RD_ECORRUPT;
     }
-    return state_load_done(in->state, mark->at.index, mark->at.term, mark->revision, mark->digest);
+    return state_load_done(in->state, position->at.index, position->at.term, position->revision, position->digest);
 }
 
 static int take_piece(struct node *n, const struct node_piece *p)
@@ -349,22 +349,22 @@ void snapshot_receive_checkpoint(struct node *n, struct node_checkpoint *checkpo
     } else { /* the sender's history begins with its summary, and any prefix of it can be used */
         buf_put(&checkpoint->summary, in->history.data, min_u64(in->history.size, SUMMARY_BYTES));
     }
-    checkpoint->mark = in->mark; /* the reference stays here */
-    (void)blob_ref(checkpoint->mark.at.membership);
+    checkpoint->position = in->position; /* the reference stays here */
+    (void)blob_ref(checkpoint->position.at.membership);
 }
 
 void snapshot_receive_written(struct node *n)
 {
     n->incoming.phase = NODE_INCOMING_LOADING;
     if (!n->incoming.state) {
-        snapshot_load_begin(n, &n->incoming.mark);
+        snapshot_load_begin(n, &n->incoming.position);
     }
 }
 
 raft_index snapshot_receive_install(struct node *n)
 {
     struct snapshot_receive *in = &n->incoming;
-    const raft_index index = in->mark.at.index;
+    const raft_index index = in->position.at.index;
 
     if (in->phase == NODE_INCOMING_LOADING && !in->state &&
         (in->state = snapshot_load_take(n)) != NULL) {
@@ -377,11 +377,11 @@ raft_index snapshot_receive_install(struct node *n)
     n->state = in->state;
     in->state = NULL;
     stopwatches_clear(n); /* the snapshot does not show renewals */
-    writes_installed(n, in->mark.at.index);
+    writes_installed(n, in->position.at.index);
     trim_forget(n);
     in->phase = NODE_INCOMING_RECEIVING; /* so that snapshot_receive_drop() accepts it */
     core_step(n, &(struct raft_event){.type = RAFT_EV_INSTALLED,
-                                      .snapshot = {.message = &in->last, .point = &in->mark.at}});
+                                      .snapshot = {.message = &in->last, .point = &in->position.at}});
     snapshot_receive_drop(n);
     /* The removal of this node is part of the snapshot, and perhaps its last writes are, too. */
     if (node_is_removed(n)) {

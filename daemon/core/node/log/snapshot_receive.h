@@ -14,7 +14,7 @@ struct snapshot_receive {
         NODE_INCOMING_LOADING, /* they are on disk, and snapshot_load.c reads them */
     } phase;
     struct raft_msg last; /* the last piece, without its data */
-    struct node_mark mark;
+    struct state_position position;
     uint64_t received;                       /* bytes without a gap */
     struct node_piece held[NODE_PIECES_MAX]; /* pieces after a missing one */
     uint32_t held_count;

@@ -21,7 +21,7 @@ struct node_outgoing { /* the snapshot for one member */
     void *snapshot;     /* opened at the source; NULL: all rows were read */
     struct buf history; /* the history of key changes, which is sent after the rows */
     size_t history_sent;
-    struct node_mark mark;
+    struct state_position position;
     struct blob *head;    /* the first piece. Sent again, it asks the receiver how much it has */
     uint64_t sent, acked; /* bytes */
     uint64_t seq;         /* of the last message */

@@ -119,7 +119,7 @@ static void try_place(struct node *n, struct node_address *w, enum node_place pl
 {
     w->place = place;
     w->since = n->now;
-    n->addresses.mark++;
+    n->addresses.edits++;
 }
 
 /* Returns the next source that gives a different address than the listed one, or else
@@ -287,30 +287,30 @@ void address_fill_hello(const struct node *n, struct peer_hello *hello)
     add_moved_members(n, hello, false);
 }
 
-uint64_t address_mark(const struct node *n, uint64_t mark)
+uint64_t address_fingerprint(const struct node *n, uint64_t hash)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         const char *address = own_found(n, &m->members[i]);
         if (address[0]) {
-            mark = hash64(hash64_mix(mark, m->members[i].id), address, strlen(address));
+            hash = hash64(hash64_mix(hash, m->members[i].id), address, strlen(address));
         }
     }
-    return mark;
+    return hash;
 }
 
 /* ---- The address in the membership ---- */
 
-static uint32_t listed_mark(const struct raft_member *member)
+static uint32_t listed_address_crc(const struct raft_member *member)
 {
     return crc32c(0, member->address, strlen(member->address));
 }
 
-static bool is_listed(const struct raft_membership *m, uint32_t mark)
+static bool is_listed(const struct raft_membership *m, uint32_t crc)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
-        if (listed_mark(&m->members[i]) == mark) {
+        if (listed_address_crc(&m->members[i]) == crc) {
             return true;
         }
     }
@@ -333,14 +333,14 @@ static void review(struct node *n)
 
     for (uint32_t i = 0; i < m->members_count && m->index != n->addresses.index; i++) {
         struct node_address *w = where_get(n, m->members[i].id);
-        uint32_t mark = listed_mark(&m->members[i]);
-        if (w->listed && w->listed != mark) {
+        uint32_t crc = listed_address_crc(&m->members[i]);
+        if (w->listed && w->listed != crc) {
             try_place(n, w, stays_linked(n, w) ? NODE_PLACE_ANSWERED : NODE_PLACE_LISTED);
             w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
             /* if that fails, try another one at once: the old address may still work */
             w->since -= DIAL_TIMEOUT_MIN_MS;
         }
-        w->listed = mark;
+        w->listed = crc;
     }
     n->addresses.index = m->index;
 }

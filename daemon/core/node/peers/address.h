@@ -30,7 +30,7 @@ struct addresses {
     struct node_address items[NODE_ADDRESSES_MAX];
     uint32_t count;
     raft_index index; /* of the membership that was compared last */
-    uint64_t mark;    /* changes when another address is dialed */
+    uint64_t edits;    /* changes when another address is dialed */
 };
 
 /* Returns the address at which to dial the member now. `listed` is its address in the membership or
@@ -53,7 +53,7 @@ bool address_works(const struct node *n, const struct raft_member *member);
  * lists. */
 void address_fill_hello(const struct node *n, struct peer_hello *hello);
 /* Mixes the addresses that address_fill_hello() reports into the given hash, and returns the result. */
-uint64_t address_mark(const struct node *n, uint64_t mark);
+uint64_t address_fingerprint(const struct node *n, uint64_t hash);
 /* Dials members at their new addresses. If this node leads, also corrects the address of a moved
  * member in the membership. */
 void address_turn(struct node *n);

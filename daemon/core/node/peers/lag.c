@@ -21,16 +21,16 @@ void lag_note(struct node *n, const struct raft_msg *m)
     }
     if (m->term != l->term) { /* the last entries of the earlier leader may be lost */
         l->term = m->term;
-        l->heard = (struct lag_mark){m->commit, m->hint};
-        l->awaited = l->is_long ? l->heard : (struct lag_mark){0};
+        l->heard = (struct lag_position){m->commit, m->hint};
+        l->awaited = l->is_long ? l->heard : (struct lag_position){0};
     }
     l->heard.commit = max_u64(l->heard.commit, m->commit);
     l->heard.saved = max_u64(l->heard.saved, m->hint);
 }
 
-static bool has_reached(const struct node *n, const struct raft_view *view, struct lag_mark mark)
+static bool has_reached(const struct node *n, const struct raft_view *view, struct lag_position position)
 {
-    return state_index(n->state) >= mark.commit && view->last >= mark.saved;
+    return state_index(n->state) >= position.commit && view->last >= position.saved;
 }
 
 /* Updates whether this follower is behind or cut off. A node that reaches each of the leader's

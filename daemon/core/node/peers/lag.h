@@ -11,15 +11,15 @@ struct node;
 
 /* A position of the leader. A heartbeat names no commit index above the follower's log, so the
  * leader's log counts too. */
-struct lag_mark {
+struct lag_position {
     raft_index commit; /* the follower has to apply up to here */
     raft_index saved;  /* durable on the leader; the follower has to receive up to here */
 };
 
 struct lag {
     raft_term term;
-    struct lag_mark heard;   /* the highest position that this term's leader has reported */
-    struct lag_mark awaited; /* `heard` at the time `since` */
+    struct lag_position heard;   /* the highest position that this term's leader has reported */
+    struct lag_position awaited; /* `heard` at the time `since` */
     mono_ms since;
     bool is_long;
     /* since when this node hears a leader without having a link to it; otherwise 0 */

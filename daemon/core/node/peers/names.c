@@ -194,14 +194,14 @@ static void learn(struct node *n, const struct raft_member *member, const struct
 void names_turn(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    uint64_t mark = hash64_mix(hash64_mix(1, n->known.mark), m->index);
+    uint64_t hash = hash64_mix(hash64_mix(1, n->known.edits), m->index);
 
-    mark = hash64_mix(mark, raft_term_at(n->raft, m->index));
-    mark = hash64_mix(mark, raft_membership_committed(n->raft)->index);
-    if (mark == n->names.reviewed) {
+    hash = hash64_mix(hash, raft_term_at(n->raft, m->index));
+    hash = hash64_mix(hash, raft_membership_committed(n->raft)->index);
+    if (hash == n->names.reviewed) {
         return;
     }
-    n->names.reviewed = mark;
+    n->names.reviewed = hash;
     keep_invited_names(n);
     forget_strangers(n);
     const struct raft_view view = view_of(n);

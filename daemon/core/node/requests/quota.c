@@ -28,7 +28,7 @@ static uint64_t limit_of(uint64_t quota, enum state_growth growth)
                                        [STATE_GROWS_BY_KEY] = 0};
     uint64_t reserve = max_u64(quota / RESERVE_SHARE, RESERVE_MIN);
 
-    return growth == STATE_GROWS_BY_MARKS ? UINT64_MAX : quota + reserve / 4 * quarters[growth];
+    return growth == STATE_GROWS_BY_FLAGS ? UINT64_MAX : quota + reserve / 4 * quarters[growth];
 }
 
 uint64_t quota_for(const struct node *n, const struct blob *txn)

@@ -86,7 +86,7 @@ static void an_evicted_contestant(void **state)
     struct own_key key;
 
     open_lock(state, true, false);
-    apply_op(own_mark_op(STATE_OP_PUT, OWN_EVICTED, STANDBY, &key));
+    apply_op(candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, STANDBY, &key));
     assert_no_standby(STANDBY_EVICTED, "evicted", "is evicted");
 }
 

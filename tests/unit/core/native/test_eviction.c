@@ -113,7 +113,7 @@ static void no_client_sees_the_key_of_an_eviction(void **state)
     struct own_key own;
     struct client stream;
 
-    (void)own_mark_op(STATE_OP_PUT, OWN_EVICTED, 1, &own);
+    (void)candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, 1, &own);
     open_line(state, HOUR_MS);
     const struct state_query queries[] = {
         {0}, {.limit = 2}, {.revision = state_revision(state_now())}};

@@ -183,13 +183,13 @@ static void take_step(struct prng *p)
     static void (*const steps[])(struct client *) = {enter,  enter, enter, resign,  revoke_lease,
                                                      detach, look,  look,  give_up, write_later};
     const struct state_kv before = lock_holder(s, name);
-    uint64_t mark = lock_mark(&before);
+    uint64_t mark = lock_holder_hash(&before);
     struct client *c = &clients[prng_range(p, 0, CLIENTS)];
 
     steps[prng_range(p, 0, sizeof steps / sizeof *steps)](c);
     const struct state_kv holder = lock_holder(s, name);
     check(holder.lease ? holds(holder.create_revision) : !place_before(UINT64_MAX));
-    check((lock_mark(&holder) == mark) == (holder.mod_revision == before.mod_revision));
+    check((lock_holder_hash(&holder) == mark) == (holder.mod_revision == before.mod_revision));
     check(lock_queue_own_key(&c->contest, s, &(struct state_kv){0}) == (c->place != 0));
 }
 

@@ -137,7 +137,7 @@ void disk_checkpoint(struct rig_disk *d, const struct node_checkpoint *checkpoin
         put(d, &checkpoint->rows, &checkpoint->rows.rows[i]);
     }
     raft_point_done(&d->mark.at);
-    d->mark = checkpoint->mark;
+    d->mark = checkpoint->position;
     (void)blob_ref(d->mark.at.membership);
 }
 
@@ -168,7 +168,7 @@ struct copy { /* the rows as of when it was opened */
     uint32_t count, next;
 };
 
-static void *source_open(void *arg, raft_id to, struct node_mark *mark)
+static void *source_open(void *arg, raft_id to, struct state_position *mark)
 {
     struct rig_disk *d = arg;
 

@@ -19,7 +19,7 @@ struct rig_disk {
     struct disk_row *rows;
     uint32_t rows_count, rows_capacity;
     struct state_rows staged; /* the parts of a snapshot. A restart does not delete them */
-    struct node_mark mark;    /* what the rows are as of */
+    struct state_position mark;    /* what the rows are as of */
     uint32_t readers;         /* open snapshots of the rows */
     uint32_t opened;          /* snapshots ever opened */
     uint32_t reads;           /* pieces ever read */

@@ -37,7 +37,7 @@ static int restore(struct rig *g, struct node *n, const struct node_checkpoint *
     for (raft_index i = 0; i < last; i++) {
         assert_int_equal(node_restore_entry(n, &disk->entries[i]), 0);
     }
-    return node_restore_applied(n, &f->mark);
+    return node_restore_applied(n, &f->position);
 }
 
 static void a_node_with_a_checkpointed_state_replays_nothing(void **state)
@@ -58,8 +58,8 @@ static void a_node_with_a_checkpointed_state_replays_nothing(void **state)
     assert_int_equal(restore(&g, n, f, g.disks[1].entries_count), 0);
     node_start(n, g.now, &fresh);
     raft_view_get(node_raft(n), &view);
-    assert_int_equal(view.commit, f->mark.at.index);
-    assert_int_equal(state_index(node_state(n)), f->mark.at.index);
+    assert_int_equal(view.commit, f->position.at.index);
+    assert_int_equal(state_index(node_state(n)), f->position.at.index);
     assert_true(state_digest(node_state(n)) == state_digest(node_state(g.nodes[1])));
     assert_false(node_checkpoint_wanted(n)); /* it is on disk already */
     assert_int_equal(raft_membership_committed(node_raft(n))->members_count, 1);
@@ -76,12 +76,12 @@ static void a_checkpoint_that_is_not_of_this_log_is_refused(void **state)
     write_some(&g, 0, 10);
     struct node_checkpoint f = *node_checkpoint_take(g.nodes[1]);
     struct node *n = born();
-    assert_int_equal(restore(&g, n, &f, f.mark.at.index - 1),
+    assert_int_equal(restore(&g, n, &f, f.position.at.index - 1),
                      -RD_ECORRUPT); /* the log is shorter */
     node_free(n);
     n = born();
-    f.mark.digest++;
-    assert_int_equal(restore(&g, n, &f, f.mark.at.index), -RD_ECORRUPT);
+    f.position.digest++;
+    assert_int_equal(restore(&g, n, &f, f.position.at.index), -RD_ECORRUPT);
     node_restore_anew(n);
     assert_int_equal(state_index(node_state(n)), 0);
     node_free(n);
@@ -118,7 +118,7 @@ static void a_command_of_a_later_version_is_not_skipped(void **state)
     rig_grow(&g, 1, 1);
     write_some(&g, 0, 10);
     const struct node_checkpoint f = *node_checkpoint_take(g.nodes[1]);
-    raft_index known = f.mark.at.index + 1;
+    raft_index known = f.position.at.index + 1;
     write_some(&g, 10, 13);
     const struct rig_disk *disk = &g.disks[1];
     struct node *n = born();

@@ -25,7 +25,7 @@ static bool run_until_step(struct rig *g, uint32_t step)
         for (const mono_ms end = g->now + 2000; !g->checkpointing[3]; rig_run(g, 1)) {
             assert_true(g->now < end);
         }
-        if (i == step || g->checkpointing[3]->mark.installed) {
+        if (i == step || g->checkpointing[3]->position.installed) {
             return i == step;
         }
         disk_checkpoint(&g->disks[3], g->checkpointing[3]);
@@ -58,7 +58,7 @@ static void a_crash_at_each_step_leaves_the_old_or_the_new_state(void **state)
         leave_behind_with_keys(&g);
         const uint64_t old = digest_of(&g, 3);
         has_step = run_until_step(&g, run / 2);
-        const bool is_new = is_written && g.checkpointing[3]->mark.installed;
+        const bool is_new = is_written && g.checkpointing[3]->position.installed;
         if (is_written) {
             disk_checkpoint(&g.disks[3], g.checkpointing[3]);
         }

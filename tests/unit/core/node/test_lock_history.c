@@ -93,10 +93,10 @@ static void leave(uint64_t lease, enum lock_end end)
     assert_int_equal(apply(lock_end_txn(&revoke, end), end == LOCK_END_EXPIRED), 0);
 }
 
-static void mark(uint64_t lease, enum own_mark which)
+static void mark(uint64_t lease, enum candidate_flag which)
 {
     struct own_key memory;
-    const struct state_op put = own_mark_op(STATE_OP_PUT, which, lease, &memory);
+    const struct state_op put = candidate_flag_op(STATE_OP_PUT, which, lease, &memory);
 
     assert_int_equal(apply(state_txn_of(NULL, &put), false), 0);
 }

@@ -552,7 +552,7 @@ static void the_next_leader_sends_its_own_snapshot_at_once(void **state)
 static void run_until_checkpointing(struct rig *g, raft_id id)
 {
     for (int i = 0; i < 5000; i++) {
-        if (g->checkpointing[id] && g->checkpointing[id]->mark.installed) {
+        if (g->checkpointing[id] && g->checkpointing[id]->position.installed) {
             return;
         }
         rig_run(g, 1);

@@ -174,7 +174,7 @@ int fixture_setup(void **state)
                                   .put_overview = op_put_overview,
                                   .put_history = op_put_overview,
                                   .put_lock_history = op_put_lock_history,
-                                  .overview_mark = op_mark,
+                                  .overview_hash = op_mark,
                                   .status = op_ask,
                                   .members = op_ask,
                                   .check_lock = op_ask};
