@@ -29,12 +29,12 @@ static void set_unused(size_t bytes)
     atomic_store_explicit(&unused, bytes, memory_order_relaxed);
 }
 
-void mem_note_freed(size_t bytes)
+void mem_record_freed(size_t bytes)
 {
     set_unused(mem_unused() + bytes);
 }
 
-static void note_taken(size_t bytes)
+static void record_allocated(size_t bytes)
 {
     const size_t before = mem_unused();
 
@@ -55,7 +55,7 @@ static void *mem_checked(void *p, size_t size)
         last_words_say(words);
         _exit(RD_EXIT_BUG);
     }
-    note_taken(mem_capacity(p));
+    record_allocated(mem_capacity(p));
     return p;
 }
 
@@ -71,7 +71,7 @@ void *mem_zalloc(size_t size)
 
 void *mem_realloc(void *p, size_t size)
 {
-    mem_note_freed(mem_capacity(p));
+    mem_record_freed(mem_capacity(p));
     return mem_checked(realloc(p, size ? size : 1), size);
 }
 
@@ -101,7 +101,7 @@ void *mem_grow(void *items, uint32_t count, uint32_t *capacity, size_t item_size
 
 void mem_free(void *p)
 {
-    mem_note_freed(mem_capacity(p));
+    mem_record_freed(mem_capacity(p));
     free(p);
 }
 

@@ -25,7 +25,7 @@ size_t mem_capacity(void *p); /* at least the size that was asked for; 0 for NUL
 /* Returns an estimate of the bytes that were freed since mem_give_back(), and not allocated
  * again. */
 size_t mem_unused(void);
-void mem_note_freed(size_t bytes); /* counts what a library has freed */
+void mem_record_freed(size_t bytes); /* counts what a library has freed */
 /* Gives the free pages within glibc's heaps to the system. Meanwhile, other threads may have to wait
  * in an allocation. With another libc, it only resets the count. */
 void mem_give_back(void);

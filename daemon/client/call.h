@@ -73,6 +73,6 @@ int command_unreadable(const struct ctl *ctl, struct ctl_error *e);
 enum progress_style command_style(const struct ctl *ctl, const struct command *command);
 
 /* Prints a note if raftd has raised the TTL that the user asked for. */
-void lease_note_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+void lease_advise_of_raised_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 #endif

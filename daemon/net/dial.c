@@ -91,7 +91,7 @@ bool dial_exceeds(const struct dial *d, const struct address_list *list)
 
 /* ---- One address ---- */
 
-static void note_failure(struct dial_address *a, int code, const char *sentence)
+static void record_failure(struct dial_address *a, int code, const char *sentence)
 {
     struct dial *d = a->dial;
     const size_t used = strlen(d->why);
@@ -101,7 +101,7 @@ static void note_failure(struct dial_address *a, int code, const char *sentence)
     (void)snprintf(d->why + used, sizeof d->why - used, "%s%s", used ? "; " : "", sentence);
 }
 
-static void note_no_connection(struct dial_address *a, int code, const char *why)
+static void record_no_connection(struct dial_address *a, int code, const char *why)
 {
     char peer[SOCKET_TEXT_SIZE], sentence[SOCKET_TEXT_SIZE + CONN_WHY_SIZE + 32];
 
@@ -115,7 +115,7 @@ static void note_no_connection(struct dial_address *a, int code, const char *why
     } else {
         (void)snprintf(sentence, sizeof sentence, "cannot connect to %s: %s", peer, err_text(code));
     }
-    note_failure(a, code, sentence);
+    record_failure(a, code, sentence);
 }
 
 static bool connect_to(struct dial_address *a, struct tls_context *tls)
@@ -125,7 +125,7 @@ static bool connect_to(struct dial_address *a, struct tls_context *tls)
                                d->manner.user_timeout_ms, &address_ops, a, &a->conn);
 
     if (code) {
-        note_no_connection(a, code, "");
+        record_no_connection(a, code, "");
         return false;
     }
     conn_use_tls(a->conn, tls);
@@ -209,7 +209,7 @@ static void address_failed(void *arg, int code, const char *why)
     }
     a->conn = NULL;
     if (!goes_plain) {
-        note_no_connection(a, code, why);
+        record_no_connection(a, code, why);
     }
     if (d->manner.follows_loss && code == -ECONNREFUSED && is_winner(d, a)) {
         give_up(d);
@@ -269,7 +269,7 @@ void dial_accept(struct dial *d)
 void dial_reject(struct dial *d, int code, const char *why)
 {
     if (!d->is_hurried || code != -ETIMEDOUT) {
-        note_failure(d->given, code, why);
+        record_failure(d->given, code, why);
     }
     if (d->manner.follows_loss && is_winner(d, d->given)) {
         give_up(d);

@@ -168,9 +168,9 @@ const char *recall_name_trouble(const struct link *l); /* why the peer's name di
 /* Returns true if the member now advertises another name, and the old one has left DNS. The link to
  * the old name then has to fail, because only that brings the new name into the membership. */
 bool recall_is_renamed(const struct link *l, const struct peer_hello *hello);
-void recall_note_addresses(struct link *l); /* call it when a lookup has found addresses */
-void recall_note_success(struct link *l);   /* call it after dial_accept() */
-void recall_note_failure(struct link *l);   /* call it when all addresses have failed */
+void recall_record_addresses(struct link *l); /* call it when a lookup has found addresses */
+void recall_record_success(struct link *l);   /* call it after dial_accept() */
+void recall_record_failure(struct link *l);   /* call it when all addresses have failed */
 
 /* ---- Accepted side (inbound.c) ---- */
 

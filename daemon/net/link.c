@@ -274,7 +274,7 @@ static void link_plan_recheck(struct link *l)
 static void link_up(struct link *l, const struct peer_hello *hello)
 {
     dial_accept(&l->dial);
-    recall_note_success(l);
+    recall_record_success(l);
     link_log_silent(l);
     link_set_state(l, LINK_UP);
     (void)event_del(&l->timer);
@@ -508,7 +508,7 @@ static void link_dial_failed(void *arg, int code, const char *why)
     } else {
         link_set_why(l, "%s", why);
     }
-    recall_note_failure(l);
+    recall_record_failure(l);
     if (l->known) {
         probe_end(l, l->known);
     } else if (l->rejection.refusal.code) {
@@ -599,7 +599,7 @@ static void link_resolved(void *arg, const struct resolver_answer *answer)
     l->request = NULL;
     l->answer = *answer;
     if (answer->list.count) {
-        recall_note_addresses(l);
+        recall_record_addresses(l);
         if (link_is_outdated(l)) {
             link_start_over(l);
         }

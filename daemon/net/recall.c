@@ -37,7 +37,7 @@ static void log_use(struct link *l)
     }
 }
 
-void recall_note_success(struct link *l)
+void recall_record_success(struct link *l)
 {
     address_book_put(l->net->config.book, &l->name, &(struct address_list){{l->dial.winner}, 1});
     log_use(l);
@@ -51,7 +51,7 @@ static void forget(struct link *l)
 
 /* Forgets the remembered address if a successful lookup no longer has it, because otherwise the
  * next failed lookup would bring it back. */
-void recall_note_addresses(struct link *l)
+void recall_record_addresses(struct link *l)
 {
     if (address_list_has(&l->answer.list, &l->dial.winner)) {
         l->dial.is_recalled = false;
@@ -62,7 +62,7 @@ void recall_note_addresses(struct link *l)
 
 /* Forgets the remembered address if the name has left DNS and another node answers there, as
  * happens with containers. Further dials would keep that node from founding its own cluster. */
-void recall_note_failure(struct link *l)
+void recall_record_failure(struct link *l)
 {
     l->dial.signs.is_unresolved = l->dial.is_recalled && !l->answer.is_denied;
     if (l->dial.has_met_stranger && l->answer.is_denied) {

@@ -483,7 +483,7 @@ int tls_context_new(const struct tls_files *files, struct tls_context **out, enu
         tls_context_unref(x);
         return code;
     }
-    tls_facts_note(x);
+    tls_facts_record(x);
     *out = x;
     return 0;
 }
@@ -530,7 +530,7 @@ struct tls_context *tls_context_from(const struct tls_objects *from, struct buf 
         tls_context_unref(x);
         return NULL;
     }
-    tls_facts_note(x);
+    tls_facts_record(x);
     return x;
 }
 

@@ -67,7 +67,7 @@ bool tls_is_future(const ASN1_TIME *when)
     return seconds_of(when) > (int64_t)(mono_wall_ms() / 1000);
 }
 
-static void note_cert_times(struct tls_times *t, const X509 *cert)
+static void record_cert_times(struct tls_times *t, const X509 *cert)
 {
     int64_t from = seconds_of(X509_get0_notBefore(cert));
     int64_t until = seconds_of(X509_get0_notAfter(cert));
@@ -97,16 +97,16 @@ static void record_cas(struct tls_context *x, const STACK_OF(X509) * trusted)
     }
 }
 
-void tls_facts_note(struct tls_context *x)
+void tls_facts_record(struct tls_context *x)
 {
     STACK_OF(X509) *trusted = cas_in(x, TLS_CA), *chain = NULL;
     X509 *cert = SSL_CTX_get0_certificate(x->ctx);
 
     x->times = (struct tls_times){.cert_until = INT64_MAX, .ca_until = INT64_MAX};
-    note_cert_times(&x->times, cert);
+    record_cert_times(&x->times, cert);
     (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
     for (int i = 0; i < sk_X509_num(chain); i++) {
-        note_cert_times(&x->times, sk_X509_value(chain, i));
+        record_cert_times(&x->times, sk_X509_value(chain, i));
     }
     record_cas(x, trusted);
     const X509 *signer = tls_issuer_of(cert, chain);

@@ -21,7 +21,7 @@ struct tls_context {
     char prefix[TLS_URI_SIZE]; /* the beginning of all names in this cluster: "raftd://CLUSTER/" */
 };
 
-void tls_facts_note(struct tls_context *x); /* sets `times` and `hello_info` */
+void tls_facts_record(struct tls_context *x); /* sets `times` and `hello_info` */
 
 /* Returns true if a session of the context `x` would accept the certificate that the peer of `ssl`
  * has shown. */

@@ -30,7 +30,7 @@ static void show_failure(struct server *s)
                      s->backup.failure[0] ? s->backup.failure : NULL);
 }
 
-static void note_failure(struct server_backup *b, const void *why, size_t size)
+static void record_failure(struct server_backup *b, const void *why, size_t size)
 {
     (void)snprintf(b->failure, sizeof b->failure, "its last backup has failed: %.*s",
                    (int)min_u64(size, sizeof b->failure), (const char *)why);
@@ -38,7 +38,7 @@ static void note_failure(struct server_backup *b, const void *why, size_t size)
     b->due_s = 0;
 }
 
-static void note_change(struct server *s)
+static void record_change(struct server *s)
 {
     s->backup.edits++;
     show_failure(s);
@@ -66,12 +66,12 @@ static void run(void *server, struct admin_call *call, struct admin_request *r)
     if (step == BEGUN) {
         b->due_s = min_u64(b->due_s ? b->due_s : UINT64_MAX, now_s + r->timeout_ms / 1000);
     } else if (step == FAILED) {
-        note_failure(b, r->value->data, r->value->size);
+        record_failure(b, r->value->data, r->value->size);
     } else {
         *b =
             (struct server_backup){.edits = b->edits, .succeeded_s = step == SUCCEEDED ? now_s : 0};
     }
-    note_change(s);
+    record_change(s);
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
@@ -85,8 +85,8 @@ void raftd_backup_result_turn(struct server *s)
     static const char why[] = "raftctl has not reported its end, so it hangs or was killed";
 
     if (s->backup.due_s && mono_wall_ms() / 1000 > s->backup.due_s) {
-        note_failure(&s->backup, why, strlen(why));
-        note_change(s);
+        record_failure(&s->backup, why, strlen(why));
+        record_change(s);
     }
 }
 

@@ -24,7 +24,7 @@ static void watch_log(struct server *s)
 
 /* Logs that the disk has become low, or has space again. Other processes may use up the space, and
  * the operator should learn of it before anything fails. */
-static void note_space(const struct server *s, const struct store_space *space)
+static void log_space_change(const struct server *s, const struct store_space *space)
 {
     const uint64_t free_bytes = space->low ? space->free_bytes : store_disk_free(s->store);
 
@@ -78,7 +78,7 @@ void raftd_space_turn(struct server *s)
     const enum server_room room = room_of(s, &space);
     if (room != s->room) {
         s->room = room;
-        note_space(s, &space);
+        log_space_change(s, &space);
     }
 }
 

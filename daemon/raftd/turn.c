@@ -196,7 +196,7 @@ static int take_output(struct server *s, const struct node_out *out)
     if (out->swap.index) {
         commands_audit_swap(s, &out->swap);
     }
-    server_files_note(s, out);
+    server_files_check_refusal(s, out);
     node_witness(s->node, &s->leaders);
     if (out->hello_changed) {
         update_hello(s);

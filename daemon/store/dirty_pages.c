@@ -46,5 +46,5 @@ void store_dirty_pages_free(const struct store_env *env, uint64_t bytes)
         rc = free_some(env, parent);
     }
     mdb_txn_abort(parent);
-    mem_note_freed(pages * env->page);
+    mem_record_freed(pages * env->page);
 }

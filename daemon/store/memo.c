@@ -59,7 +59,7 @@ static int write_file(void *cache_file, const void *job)
     return code;
 }
 
-static void note_result(struct store_cache_file *m, int code)
+static void record_result(struct store_cache_file *m, int code)
 {
     if (code && code != m->code) {
         log_warning("store", "a file cannot be written; raftd continues without it",
@@ -92,7 +92,7 @@ struct store_cache_file *store_cache_file_open(const char *data_dir, const char 
         }
         store_worker_done(&m->worker);
     }
-    note_result(m, code);
+    record_result(m, code);
     cache_file_free(m);
     return NULL;
 }
@@ -104,7 +104,7 @@ bool store_cache_file_is_ready(struct store_cache_file *m)
 
     if (m->is_writing && store_worker_take(&m->worker, &code, &took_us)) {
         m->is_writing = false;
-        note_result(m, code);
+        record_result(m, code);
     }
     return !m->is_writing;
 }
@@ -136,7 +136,7 @@ bool store_cache_file_wait(struct store_cache_file *m)
 void store_cache_file_close(struct store_cache_file *m)
 {
     if (!store_cache_file_wait(m)) {
-        note_result(m, -ETIMEDOUT); /* the thread keeps the memory until the process ends */
+        record_result(m, -ETIMEDOUT); /* the thread keeps the memory until the process ends */
         return;
     }
     store_worker_done(&m->worker);

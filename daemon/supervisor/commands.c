@@ -327,10 +327,10 @@ static void tune(void *holding)
     h->plan.settings.has_ready = inv->set[OPT_READY];
     h->plan.settings.follows_leader = check_follows_leader(inv);
     facts->note_flags =
-        NOTE_ABILITIES | (is_service ? NOTE_SERVICE : 0U) |
-        (h->plan.settings.consults ? NOTE_CONSULTS : 0U) |
-        (h->plan.settings.follows_leader ? NOTE_FOLLOWS_LEADER : 0U) |
-        (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? NOTE_STARTS : 0U);
+        CANDIDATE_ABILITIES | (is_service ? CANDIDATE_SERVICE : 0U) |
+        (h->plan.settings.consults ? CANDIDATE_RETESTS : 0U) |
+        (h->plan.settings.follows_leader ? CANDIDATE_FOLLOWS_LEADER : 0U) |
+        (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? CANDIDATE_STARTS : 0U);
     h->plan.settings.grace_ms = plan_of_lock(h).settings.grace_ms;
     h->plan.settings.planned_grace_ms = plan_of_lock(h).settings.planned_grace_ms;
     h->plan.settings.check_age_ms = check_age_ms_of(inv);

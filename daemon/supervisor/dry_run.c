@@ -20,7 +20,7 @@ static json_t *ask_for_holder(const struct ctl *ctl, const struct invocation *in
                               const struct candidate_facts *lock)
 {
     static struct ctl_error ignored; /* too large for the stack */
-    struct admin_request request = {.note_flags = lock->note_flags};
+    struct admin_request request = {.record_flags = lock->note_flags};
     struct ctl own = *ctl;
 
     own.client = NULL;

@@ -237,7 +237,7 @@ static bool report_once(struct program *p, enum event_type type, bool is_true)
 
 /* Prints once which processes a job that has exited is waiting for. `once` hides its other
  * messages, so this one depends only on --quiet. */
-static void note_wait(struct program *p, const struct resource_context *c)
+static void print_wait(struct program *p, const struct resource_context *c)
 {
     struct ctl ctl = *c->ctl;
 
@@ -276,7 +276,7 @@ static void turn(struct resource *r, struct resource_context *c)
         pass_on(p, c, number);
     }
     job_turn(j, mono_now_ms());
-    note_wait(p, c);
+    print_wait(p, c);
     if (report_once(p, EVENT_EXPIRED, j->silent || j->late)) {
         r->report.trouble.text = j->silent ? NULL : "the lease ended before it was started";
     } else if (j->gone) {

@@ -274,7 +274,7 @@ static struct supervisor_settings any_settings(struct copy *c)
         settings.prefer_ms = 200 + sim_dice(s, 2000);
         c->preferred = (uint32_t)sim_dice(s, 3);
     }
-    c->note_flags = NOTE_ABILITIES | (settings.check_age_ms ? NOTE_STARTS : 0U);
+    c->note_flags = CANDIDATE_ABILITIES | (settings.check_age_ms ? CANDIDATE_STARTS : 0U);
     return settings;
 }
 

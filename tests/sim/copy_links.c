@@ -319,8 +319,8 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
         .member_id = !link               ? 0
                      : op == NATIVE_MOVE ? h->id
                                          : c->preferred,
-        .note_flags = c->note_flags | (q->has_paused ? NOTE_PAUSED : 0U) |
-                      (q->is_check_failing ? CANDIDATE_UNCONFIRMED : 0U) | (q->is_proven ? NOTE_PROVEN : 0U),
+        .record_flags = c->note_flags | (q->has_paused ? CANDIDATE_PAUSED : 0U) |
+                      (q->is_check_failing ? CANDIDATE_UNCONFIRMED : 0U) | (q->is_proven ? CANDIDATE_PROVEN : 0U),
         .yields = true,
         .runs = q->runs};
     if (c->program) {

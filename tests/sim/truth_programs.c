@@ -45,7 +45,7 @@ void program_install(struct service *v, struct sim_host *h)
     p->copy->program = p;
     p->copy->name = v->name;
     p->copy->note_flags =
-        NOTE_ABILITIES | (way->has_file ? NOTE_SERVICE : 0U) | (way->has_check ? NOTE_STARTS : 0U);
+        CANDIDATE_ABILITIES | (way->has_file ? CANDIDATE_SERVICE : 0U) | (way->has_check ? CANDIDATE_STARTS : 0U);
 }
 
 /* ---- What its clients see ---- */
@@ -336,9 +336,9 @@ void program_fill(const struct program *p, const struct query *q, struct admin_r
 
     r->facts = facts_of(p, q);
     r->reason = q->type == QUERY_REMOVE_LEASE ? reasons[q->ending] : 0;
-    r->note_flags |= (q->stops ? NOTE_STOPPING : 0U) | (q->is_tried ? NOTE_TRIED : 0U) |
-                     (q->is_failing ? NOTE_FAILING : 0U) | (q->has_failed ? NOTE_FAILED : 0U) |
-                     (q->has_failed_check ? NOTE_CHECK_FAILED : 0U);
+    r->record_flags |= (q->stops ? CANDIDATE_STOPPING : 0U) | (q->is_tried ? CANDIDATE_TRIED : 0U) |
+                     (q->is_failing ? CANDIDATE_FAILING : 0U) | (q->has_failed ? CANDIDATE_FAILED : 0U) |
+                     (q->has_failed_check ? CANDIDATE_CHECK_FAILED : 0U);
     if (q->type != QUERY_ENTER_LOCK) {
         blob_unref(r->value);
         r->value = q->why && q->why[0] ? blob_copy(q->why, strlen(q->why)) : NULL;

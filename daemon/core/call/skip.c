@@ -52,7 +52,7 @@ static const struct state_kv *last_alike(const struct lock_queue *queue, struct 
     for (uint32_t i = queue->count; i-- > 1;) {
         const struct state_kv *kv = &queue->waiting[i];
 
-        if (notes_find(node_state(facts->node), name, kv->lease).flags &&
+        if (status_record_find(node_state(facts->node), name, kv->lease).flags &&
             !(standby_obstacles(facts, kv, 0) & (STANDBY_KNOWN | STANDBY_DIFFERS))) {
             return kv;
         }

@@ -76,14 +76,14 @@ static struct cursor name_of(const struct state_kv *candidate)
 static bool differs(const struct state *state, const struct state_kv *candidate)
 {
     const struct cursor name = name_of(candidate);
-    const struct note own = notes_find(state, name, candidate->lease);
+    const struct status_record own = status_record_find(state, name, candidate->lease);
 
     if (!own.flags) {
         return false;
     }
-    const struct note of_holder =
-        notes_find(state, name, state_lock_queue(state, name.data, name.left).first.lease);
-    return of_holder.flags && !notes_are_alike(&own, &of_holder);
+    const struct status_record of_holder =
+        status_record_find(state, name, state_lock_queue(state, name.data, name.left).first.lease);
+    return of_holder.flags && !status_record_same_setup(&own, &of_holder);
 }
 
 /* Returns true if the lock's check has passed on some candidate in the queue while that candidate
@@ -94,7 +94,7 @@ static bool finds_proof(const struct state *state, struct cursor name)
     bool has_more = true;
 
     for (uint32_t i = 0; has_more && i <= LOCK_WAITING_MAX; i++) {
-        if (notes_find(state, name, at.lease).flags & NOTE_PROVEN) {
+        if (status_record_find(state, name, at.lease).flags & CANDIDATE_PROVEN) {
             return true;
         }
         has_more = state_behind(state, at.key, at.key_size, &at);
@@ -109,7 +109,7 @@ static bool fails_check(struct standby_facts *f, const struct state_kv *candidat
     const struct state *state = node_state(f->node);
     const struct cursor name = name_of(candidate);
 
-    if (!(notes_find(state, name, candidate->lease).flags & CANDIDATE_UNCONFIRMED)) {
+    if (!(status_record_find(state, name, candidate->lease).flags & CANDIDATE_UNCONFIRMED)) {
         return false;
     }
     if (!f->has_sought_proof) {

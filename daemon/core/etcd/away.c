@@ -67,7 +67,7 @@ static mono_ms search_ms(const struct calls *calls)
 /* Records that a client has tried this node for the call's lease, and returns the time at which the
  * client has to give up its search for a working member. If the lease seems to have ended before
  * the first attempt, the client has most likely renewed it through another member. */
-static mono_ms note_attempt(const struct call *call)
+static mono_ms record_attempt(const struct call *call)
 {
     struct calls *calls = call->calls;
     const struct timer *first;
@@ -85,7 +85,7 @@ static mono_ms note_attempt(const struct call *call)
 static bool has_time_to_search(const struct call *call)
 {
     const mono_ms back_at = call->calls->now + search_ms(call->calls);
-    const mono_ms ends = note_attempt(call);
+    const mono_ms ends = record_attempt(call);
 
     return back_at < ends;
 }
@@ -110,7 +110,7 @@ bool etcd_turns_renewal_away(struct call *call)
     if (!call->moves_on || !is_out_of_service(call->calls) || !has_time_to_search(call)) {
         return false;
     }
-    call_note_renewal(call);
+    call_record_renewal(call);
     call_yield(call, turn_away);
     return true;
 }
@@ -134,7 +134,7 @@ static void refuse_revocation(struct call *call)
     const Etcd__LeaseId *request = call_request(call);
 
     call->lease = (uint64_t)request->id | REVOCATION;
-    if (call->moves_on && call->calls->now < note_attempt(call)) {
+    if (call->moves_on && call->calls->now < record_attempt(call)) {
         turn_away(call);
     } else {
         etcd_fail(call, ETCD_NO_LEADER);

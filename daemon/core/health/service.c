@@ -230,7 +230,7 @@ static bool is_failure(const struct service_status *s, const struct service_end 
            (end->how == SERVICE_END_STOPPED && s->aborts > max_u32(end->hosts, 2));
 }
 
-void service_note_end(struct service_status *s, const struct service_end *end, service_time now)
+void service_record_end(struct service_status *s, const struct service_end *end, service_time now)
 {
     static const enum event events[] = {[SERVICE_END_EXITED] = ENDED,
                                         [SERVICE_END_STOPPED] = ENDED,
@@ -259,7 +259,7 @@ void service_note_end(struct service_status *s, const struct service_end *end, s
     }
 }
 
-void service_note_cause(struct service_record *r, const struct cause *cause, uint32_t member,
+void service_record_cause(struct service_record *r, const struct cause *cause, uint32_t member,
                         uint64_t age_ms, service_time now)
 {
     const service_time at = ago(now, age_ms);
@@ -275,12 +275,12 @@ static bool awaits_first_start(const struct service_status *s)
     return s->state == MIS && !s->has_run;
 }
 
-void service_note_own_move(struct service_status *s, service_time now)
+void service_record_own_move(struct service_status *s, service_time now)
 {
     step(s, OWN_MOVE, now, now);
 }
 
-void service_note_election(struct service_status *s, uint64_t unled_ms, service_time now)
+void service_record_election(struct service_status *s, uint64_t unled_ms, service_time now)
 {
     const bool had_failed = s->state == DWN;
 
@@ -301,7 +301,7 @@ void service_record_unconfirmed(struct service_status *s, uint64_t unled_ms, ser
     s->lost_quorum |= (s->state == UNC || may_have_run) && unled_ms > SERVICE_SETTLE_MS;
 }
 
-void service_note_outage(struct service_status *s, uint64_t down_ms, service_time now)
+void service_record_outage(struct service_status *s, uint64_t down_ms, service_time now)
 {
     step(s, FAILED, ago(now, down_ms), now);
 }
@@ -378,7 +378,7 @@ static bool is_overdue(const struct service_status *s, const struct service_obse
 
 /* Updates the service's member, and the clocks that follow directly from the observation: since
  * when no instance exists, and since when a sign of life is overdue. */
-static void note_presence(struct service_status *s, const struct service_observation *o,
+static void record_presence(struct service_status *s, const struct service_observation *o,
                           service_time now)
 {
     if (o->phase > SERVICE_PHASE_GONE) {
@@ -397,7 +397,7 @@ static void note_presence(struct service_status *s, const struct service_observa
 
 /* Records that an instance of the service works. An end that is reported later, but happened before
  * this instance started, will be ignored. */
-static void note_success(struct service_status *s, const struct service_observation *o,
+static void record_success(struct service_status *s, const struct service_observation *o,
                          service_time now)
 {
     const service_time began = ago(now, o->running_ms) - JITTER_MS;
@@ -436,7 +436,7 @@ static void take_cause(struct service_record *r, const struct service_observatio
     if (!fails && cause_is_of_check(&o->facts.cause)) {
         r->obstacle = (struct service_failure){o->facts.cause, o->member, now};
     } else {
-        service_note_cause(r, &o->facts.cause, o->member, 0, now);
+        service_record_cause(r, &o->facts.cause, o->member, 0, now);
     }
 }
 
@@ -445,10 +445,10 @@ void service_observe(struct service_record *r, const struct service_observation 
 {
     struct service_status *s = &r->status;
 
-    note_presence(s, o, now);
+    record_presence(s, o, now);
     const enum event event = event_of(s, o, now);
     if (event == WORKS && o->phase == SERVICE_PHASE_RUNS) {
-        note_success(s, o, now);
+        record_success(s, o, now);
     } else if (event == YOUNG && s->state != PRV) {
         s->at[SERVICE_RESUMED] = ago(now, o->running_ms);
     }

@@ -165,20 +165,20 @@ struct service_status service_new(uint64_t key, service_time now);
 
 /* Records the end of a run of the service. An end that was already counted is ignored, so an
  * adapter may report it in each poll. */
-void service_note_end(struct service_status *s, const struct service_end *end, service_time now);
+void service_record_end(struct service_status *s, const struct service_end *end, service_time now);
 /* Stores the cause of a service's failure, unless the record has the cause of a later failure. */
-void service_note_cause(struct service_record *r, const struct cause *cause, uint32_t member,
+void service_record_cause(struct service_record *r, const struct cause *cause, uint32_t member,
                         uint64_t age_ms, service_time now);
 /* Records that the service is moving because of a leadership handover that raftd made by itself. */
-void service_note_own_move(struct service_status *s, service_time now);
+void service_record_own_move(struct service_status *s, service_time now);
 /* Records a change of leader that has stopped the service. There was no leader for `unled_ms`. */
-void service_note_election(struct service_status *s, uint64_t unled_ms, service_time now);
+void service_record_election(struct service_status *s, uint64_t unled_ms, service_time now);
 /* Records a time of `unled_ms` without a leader, which the instance may have survived. The service
  * is unconfirmed until the instance shows a sign of life. */
 void service_record_unconfirmed(struct service_status *s, uint64_t unled_ms, service_time now);
 /* Continues an outage of `down_ms` that is known from elsewhere, such as the history of the
  * previous process. */
-void service_note_outage(struct service_status *s, uint64_t down_ms, service_time now);
+void service_record_outage(struct service_status *s, uint64_t down_ms, service_time now);
 /* Advances a service's record by an observation of its present state. Call it last in each poll. */
 void service_observe(struct service_record *r, const struct service_observation *o,
                      service_time now);

@@ -10,7 +10,7 @@
 #include "core/state/notes.h"
 #include "core/state/runs.h"
 
-static bool take_member(void *member, const struct note *n)
+static bool take_member(void *member, const struct status_record *n)
 {
     *(uint32_t *)member = n->member;
     return false;
@@ -40,7 +40,7 @@ static bool is_wanted(struct call *call)
     const struct state_kv holder = lock_holder(state, native_request(call)->key);
     uint32_t outsider = 0;
 
-    notes_each(state, name, take_member, &outsider);
+    status_record_each(state, name, take_member, &outsider);
     if (holder.lease) {
         refuse(call, "a holder", lock_flags_of(state, name, holder.lease).member);
     } else if (outsider) {

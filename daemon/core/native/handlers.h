@@ -34,7 +34,7 @@ void native_draw_lease(struct call *call);
 void native_reply(struct call *call);
 /* Call this if the write removes `kv` or its lease. If that key holds a lock, it stores the lock's
  * name in `released`. Returns true if `released` is set. */
-bool native_note_release(struct call *call, const struct state_kv *kv);
+bool native_record_release(struct call *call, const struct state_kv *kv);
 /* Like native_reply(), but first adds the name of the lock that the write has released, if any, to
  * the JSON. */
 void native_reply_released(struct call *call);
@@ -87,9 +87,9 @@ void native_refuse_for(struct call *call, int code, const char *subject, uint64_
 /* If the lock is paused, ends the call with a sentence that says so, followed by `consequence`, and
  * returns true. */
 bool native_refuse_paused(struct call *call, int code, const char *consequence);
-/* Adds the write of the candidate's status record to `txn`, as notes_put() does, with the contents
+/* Adds the write of the candidate's status record to `txn`, as status_record_put() does, with the contents
  * from the request. `why` may be NULL, and is made printable. */
-void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
+void native_put_status_record(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
                      struct state_txn *txn);
 /* Adds the JSON fields `differs` and `difference` if the request has other addresses or units than
  * the holder. */

@@ -146,7 +146,7 @@ static void write_now(struct call *call)
 
     if (state_get(call_state(call), r->key->data, r->key->size, &kv) && kv.lease != r->lease) {
         native_of(call)->previous_lease = kv.lease;
-        if (native_note_release(call, &kv) && !r->force) {
+        if (native_record_release(call, &kv) && !r->force) {
             native_refuse_release(call);
             return;
         }

@@ -61,7 +61,7 @@ static void ask_leader(struct call *call)
 void native_renew(struct call *call)
 {
     if (!user_is_confined(call->user)) {
-        call_note_renewal(call);
+        call_record_renewal(call);
     }
     call_read(call, ask_leader);
 }
@@ -135,7 +135,7 @@ static bool find_holder_key(void *search, const struct state_kv *kv)
 {
     struct search *s = search;
 
-    return !native_note_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
+    return !native_record_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
 }
 
 /* Submits the release of the lock, whether or not the preceding skip of candidates has

@@ -48,28 +48,28 @@ bool lock_admits(const struct state *state, const struct blob *name, uint64_t fe
 /* Returns true if the status record of a paused holder says that its service is down. Such a holder
  * gives a reason only if a unit or the provider's route is missing, or if its check has failed
  * while it was a standby, which does not count. */
-static bool says_down(const struct note *n)
+static bool says_down(const struct status_record *n)
 {
-    return (n->flags & (NOTE_PAUSED | CANDIDATE_UNCONFIRMED)) == NOTE_PAUSED && n->why.left;
+    return (n->flags & (CANDIDATE_PAUSED | CANDIDATE_UNCONFIRMED)) == CANDIDATE_PAUSED && n->why.left;
 }
 
 struct lock_flags lock_flags_of(const struct state *state, struct cursor name, uint64_t lease)
 {
     const struct candidate_flags c = candidate_flags_find(state, lease);
-    const struct note note = notes_find(state, name, lease);
+    const struct status_record note = status_record_find(state, name, lease);
     const struct pause pause = pauses_find(state, name);
 
     return (struct lock_flags){.member = c.member,
                                .is_evicted = c.is_evicted,
-                               .is_stuck = note.flags & NOTE_STUCK,
+                               .is_stuck = note.flags & CANDIDATE_STUCK,
                                .is_starting = c.is_starting,
                                .is_asked = c.is_asked,
-                               .is_failing = c.is_starting && note.flags & NOTE_FAILING &&
+                               .is_failing = c.is_starting && note.flags & CANDIDATE_FAILING &&
                                              !c.is_asked && !c.is_evicted,
                                .is_down = pause.member && (!lease || says_down(&note)),
-                               .follows_leader = note.flags & NOTE_FOLLOWS_LEADER,
+                               .follows_leader = note.flags & CANDIDATE_FOLLOWS_LEADER,
                                .paused_at = pause.revision,
-                               .is_stopping = c.is_asked || note.flags & NOTE_STOPPING};
+                               .is_stopping = c.is_asked || note.flags & CANDIDATE_STOPPING};
 }
 
 /* ---- For clients ---- */
@@ -199,7 +199,7 @@ static bool has_word(struct cursor words, struct cursor word)
 
 /* Appends the addresses and units that the candidate `n` has and `other` lacks. It appends nothing
  * if those of `other` are unknown, because a client leaves out a list that is too long. */
-static void put_surplus(const struct note *n, const struct note *other, struct buf *out)
+static void put_surplus(const struct status_record *n, const struct status_record *other, struct buf *out)
 {
     for (struct cursor words = n->parts; words.left && (other->parts.left || !other->setup);) {
         const struct cursor word = take_word(&words);
@@ -210,8 +210,8 @@ static void put_surplus(const struct note *n, const struct note *other, struct b
     }
 }
 
-void lock_put_difference(struct jw *j, const char *key, const struct note *own,
-                         const struct note *of_holder)
+void lock_put_difference(struct jw *j, const char *key, const struct status_record *own,
+                         const struct status_record *of_holder)
 {
     struct buf has = BUF_INIT, lacks = BUF_INIT, text = BUF_INIT;
 

@@ -46,8 +46,8 @@ void lock_put_flags(struct jw *j, const struct node *node, const struct lock_fla
 void lock_put_pause(struct jw *j, const struct node *node, struct cursor name);
 /* Adds a JSON field with a sentence on how the addresses and units of the candidate `own` differ
  * from the holder's. The sentence begins with "it". */
-void lock_put_difference(struct jw *j, const char *key, const struct note *own,
-                         const struct note *of_holder);
+void lock_put_difference(struct jw *j, const char *key, const struct status_record *own,
+                         const struct status_record *of_holder);
 /* Adds the JSON field `since_ms`: since when `holder` has held its lock, as far as the history
  * knows. */
 void lock_put_since(struct jw *j, const struct lock_history *history,

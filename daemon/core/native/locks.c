@@ -24,8 +24,8 @@ static struct lock_candidate *begin(struct call *call)
         c->queue.only_candidates = true;
         c->queue.yields = r->yields;
         c->queue.is_unfit = r->unfit || (r->yields && native_member_is_drained(call));
-        c->queue.is_aware = r->note_flags & NOTE_AWARE;
-        c->queue.is_pausable = r->note_flags & NOTE_PAUSABLE;
+        c->queue.is_aware = r->record_flags & CANDIDATE_DRAINABLE;
+        c->queue.is_pausable = r->record_flags & CANDIDATE_PAUSABLE;
         c->queue.member = r->yields ? call->calls->config.id : c->queue.member;
     }
     return c;
@@ -127,7 +127,7 @@ void native_unlock(struct call *call)
         return;
     }
     if (lock_queue_own_key(&call->candidate->queue, call_state(call), &own) &&
-        native_note_release(call, &own) && native_spare_holder(call)) {
+        native_record_release(call, &own) && native_spare_holder(call)) {
         return;
     }
     call_write(call, lock_queue_resign(&call->candidate->queue), unlocked);
@@ -155,8 +155,8 @@ static void enter_now(struct call *call)
     struct own_key key;
 
     state_txn_init(&more);
-    native_put_note(call, 0, NULL, &memory, &more);
-    if (queue.member && r->note_flags & NOTE_STARTS &&
+    native_put_status_record(call, 0, NULL, &memory, &more);
+    if (queue.member && r->record_flags & CANDIDATE_STARTS &&
         !candidate_flags_find(call_state(call), call->lease).is_starting) {
         more.ops[more.ops_count++] = candidate_flag_op(STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
     }
@@ -221,7 +221,7 @@ static bool starts_again(const struct call *call)
     const struct admin_request *r = native_request(call);
 
     return !r->runs &&
-           (r->note_flags & (NOTE_STARTS | NOTE_STOPPING | NOTE_STUCK)) == NOTE_STARTS &&
+           (r->record_flags & (CANDIDATE_STARTS | CANDIDATE_STOPPING | CANDIDATE_STUCK)) == CANDIDATE_STARTS &&
            call->candidate->queue.member && holder_of(call).lease == call->lease;
 }
 
@@ -236,16 +236,16 @@ static void plan_flag_updates(struct call *call, uint32_t flags)
     struct own_key key;
 
     state_txn_init(&txn);
-    native_put_note(call, flags, r->value, &memory, &txn);
+    native_put_status_record(call, flags, r->value, &memory, &txn);
     if (candidate_flags_find(call_state(call), call->lease).is_starting ? r->runs : starts_again(call)) {
         txn.ops[txn.ops_count++] =
             candidate_flag_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
     }
     call->txn = txn.ops_count ? state_txn_blob(&txn) : NULL;
-    if (!call->txn && !(flags & NOTE_OUTSIDE)) {
+    if (!call->txn && !(flags & CANDIDATE_OUTSIDE)) {
         call->txn = lock_queue_update_flag(&call->candidate->queue, call_state(call));
     }
-    if (!call->txn && !(flags & NOTE_OUTSIDE) && r->setup) {
+    if (!call->txn && !(flags & CANDIDATE_OUTSIDE) && r->setup) {
         call->txn = skip_differing(call, native_lock_name(call));
     }
     call->undo = call->txn ? write_flag_updates : NULL;
@@ -278,7 +278,7 @@ static void reply_standing(struct call *call)
     native_put_standing(call, &own, &holder, &json);
     jw_object_end(&json);
     if (holder.lease == call->lease) {
-        call_note_delay(call);
+        call_record_delay(call);
     }
     plan_flag_updates(call, 0);
     call_reply(call, json.out);
@@ -294,7 +294,7 @@ static void renew(struct call *call)
 void native_hold(struct call *call)
 {
     if (begin(call)) {
-        call_note_renewal(call);
+        call_record_renewal(call);
         call_read(call, renew);
     }
 }
@@ -304,7 +304,7 @@ static void reply_noted(struct call *call)
     if (call->code == 0 && call->time.ttl_s == 0) {
         call_fail(call, -RD_ENO_LEASE, lock_candidate_gone_text);
     } else if (!call_failed(call) && !lock_candidate_is_evicted(call)) {
-        plan_flag_updates(call, NOTE_OUTSIDE);
+        plan_flag_updates(call, CANDIDATE_OUTSIDE);
         reply_drained(call);
     }
 }
@@ -312,7 +312,7 @@ static void reply_noted(struct call *call)
 void native_note(struct call *call)
 {
     if (begin(call)) {
-        call_note_renewal(call);
+        call_record_renewal(call);
         call_ask(call, ASK_RENEW, call_deadline(call), reply_noted);
     }
 }
@@ -333,7 +333,7 @@ static void reply_holder(struct call *call)
     if (holder.lease) {
         struct jw json = put_holder(call, &holder);
 
-        if (native_request(call)->note_flags) {
+        if (native_request(call)->record_flags) {
             native_put_difference(call, &holder, &json);
         }
         jw_object_end(&json);
@@ -372,7 +372,7 @@ static void watch_flags(struct call *call, uint64_t lease)
     watch_span(call, pauses_span(native_lock_name(call), &key));
     key.size = 0;
     if (!call->lease) {
-        watch_span(call, notes_span(native_lock_name(call), lease, &key));
+        watch_span(call, status_record_span(native_lock_name(call), lease, &key));
     }
     buf_done(&key);
 }
@@ -382,13 +382,13 @@ static void watch_flags(struct call *call, uint64_t lease)
 static uint64_t news_of(const struct call *call, const struct state_kv *holder, uint64_t lease)
 {
     const struct candidate_flags c = candidate_flags_find(call_state(call), lease);
-    const uint32_t noted = notes_find(call_state(call), native_lock_name(call), lease).flags;
+    const uint32_t noted = status_record_find(call_state(call), native_lock_name(call), lease).flags;
     struct state_kv own;
     const uint64_t facts[] = {
         c.member,
         c.is_evicted,
-        c.is_asked || (!call->lease && noted & NOTE_STOPPING),
-        !call->lease && noted & NOTE_STUCK,
+        c.is_asked || (!call->lease && noted & CANDIDATE_STOPPING),
+        !call->lease && noted & CANDIDATE_STUCK,
         !call->lease && lock_flags_of(call_state(call), native_lock_name(call), lease).is_down,
         c.chosen_at,
         native_pause_of(call).revision,

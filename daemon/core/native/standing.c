@@ -47,10 +47,10 @@ struct pause native_pause_of(const struct call *call)
 static uint32_t exclusion_of(const struct call *call)
 {
     const struct pause pause = native_pause_of(call);
-    const uint32_t flags = (native_member_is_drained(call) ? NOTE_DRAINED : 0U) |
-                           (pause_excludes(&pause, call->calls->config.id) ? NOTE_PAUSED : 0U);
+    const uint32_t flags = (native_member_is_drained(call) ? CANDIDATE_DRAINED : 0U) |
+                           (pause_excludes(&pause, call->calls->config.id) ? CANDIDATE_PAUSED : 0U);
 
-    return native_request(call)->note_flags & NOTE_AWARE ? flags : 0;
+    return native_request(call)->record_flags & CANDIDATE_DRAINABLE ? flags : 0;
 }
 
 bool native_is_drained(const struct call *call)
@@ -74,9 +74,9 @@ static struct cursor printable(struct blob *text, size_t size)
 
 static struct cursor kept_why(struct blob *why)
 {
-    size_t size = why ? min_u64(why->size, NOTE_WHY_MAX) : 0;
+    size_t size = why ? min_u64(why->size, STATUS_RECORD_WHY_MAX) : 0;
 
-    while (size > NOTE_WHY_MAX - 4 && !utf8_is_valid(why->data, size)) {
+    while (size > STATUS_RECORD_WHY_MAX - 4 && !utf8_is_valid(why->data, size)) {
         size--; /* a character was cut */
     }
     return printable(why, size);
@@ -84,7 +84,7 @@ static struct cursor kept_why(struct blob *why)
 
 static struct cursor kept_units(struct blob *units)
 {
-    size_t size = units ? min_u64(units->size, NOTE_UNITS_MAX) : 0;
+    size_t size = units ? min_u64(units->size, STATUS_RECORD_UNITS_MAX) : 0;
 
     while (size && size < units->size && units->data[size] != ' ') {
         size--; /* a name was cut */
@@ -99,14 +99,14 @@ static struct cursor parts_of(const struct admin_request *r)
 
 /* Adds the write of the candidate's status record to `txn`. A candidate that has nothing to report
  * gets no record. */
-void native_put_note(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
+void native_put_status_record(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
                      struct state_txn *txn)
 {
     const struct admin_request *r = native_request(call);
-    const struct note note = {
+    const struct status_record note = {
         .lease = call->lease,
-        .flags = flags | (r->note_flags & NOTE_OF_CLIENT) |
-                 (preferred_member(call) == call->calls->config.id ? NOTE_PREFERRED : 0) |
+        .flags = flags | (r->record_flags & CANDIDATE_CLIENT_FLAGS) |
+                 (preferred_member(call) == call->calls->config.id ? CANDIDATE_PREFERRED : 0) |
                  (flags ? exclusion_of(call) : 0),
         .member = call->calls->config.id,
         .setup = r->setup,
@@ -119,9 +119,9 @@ void native_put_note(const struct call *call, uint32_t flags, struct blob *why, 
         .facts = cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0)};
 
     if (note.member && (admin_request_facts(r).label[0] || note.setup || note.units.left ||
-                        note.flags & ~(uint32_t)NOTE_ABILITIES ||
-                        notes_find(call_state(call), note.name, note.lease).flags)) {
-        notes_put(call_state(call), &note, memory, txn);
+                        note.flags & ~(uint32_t)CANDIDATE_ABILITIES ||
+                        status_record_find(call_state(call), note.name, note.lease).flags)) {
+        status_record_put(call_state(call), &note, memory, txn);
     }
 }
 
@@ -133,9 +133,9 @@ static bool is_outdone(const struct call *call, struct state_kv at)
 
     for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
          i++) {
-        const uint32_t flags = notes_find(state, native_lock_name(call), at.lease).flags;
+        const uint32_t flags = status_record_find(state, native_lock_name(call), at.lease).flags;
 
-        if ((flags & (NOTE_PROVEN | CANDIDATE_UNCONFIRMED | NOTE_TRIED)) == NOTE_PROVEN &&
+        if ((flags & (CANDIDATE_PROVEN | CANDIDATE_UNCONFIRMED | CANDIDATE_TRIED)) == CANDIDATE_PROVEN &&
             !(standby_obstacles(&facts, &at, 0) & STANDBY_KNOWN)) {
             return true;
         }
@@ -158,7 +158,7 @@ static bool precedes_untried(const struct call *call, struct state_kv at, bool h
          i++) {
         const uint32_t found = standby_obstacles(&facts, &at, 0) & (obstacles | STANDBY_DIFFERS);
         const bool is_tried =
-            notes_find(state, native_lock_name(call), at.lease).flags & NOTE_TRIED;
+            status_record_find(state, native_lock_name(call), at.lease).flags & CANDIDATE_TRIED;
 
         if (!found && !is_tried) {
             return true;
@@ -174,9 +174,9 @@ static bool precedes_untried(const struct call *call, struct state_kv at, bool h
 static void put_rank(const struct call *call, const struct state_kv *own, bool holds, struct jw *j)
 {
     const struct admin_request *r = native_request(call);
-    const bool is_tried = r->note_flags & NOTE_TRIED;
+    const bool is_tried = r->record_flags & CANDIDATE_TRIED;
 
-    if (r->note_flags & NOTE_STARTS && !r->runs) {
+    if (r->record_flags & CANDIDATE_STARTS && !r->runs) {
         const bool has_better =
             is_outdone(call, *own) || (is_tried && precedes_untried(call, *own, holds));
 
@@ -213,31 +213,31 @@ static uint64_t failures_here(const struct call *call)
     return failures;
 }
 
-static bool is_alike(const struct call *call, const struct note *other)
+static bool is_alike(const struct call *call, const struct status_record *other)
 {
     const struct admin_request *r = native_request(call);
 
-    return notes_are_alike(&(struct note){.setup = r->setup, .parts = parts_of(r)}, other);
+    return status_record_same_setup(&(struct status_record){.setup = r->setup, .parts = parts_of(r)}, other);
 }
 
-static bool differs_from(const struct call *call, const struct note *of_holder)
+static bool differs_from(const struct call *call, const struct status_record *of_holder)
 {
     return of_holder->flags && !is_alike(call, of_holder);
 }
 
 /* Returns true if more candidates have the addresses and units of this request than have those of
  * the holder. */
-static bool outnumbers(const struct call *call, struct state_kv at, const struct note *of_holder)
+static bool outnumbers(const struct call *call, struct state_kv at, const struct status_record *of_holder)
 {
     const struct state *state = call_state(call);
     int lead = -1;
 
     for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
          i++) {
-        const struct note n = notes_find(state, native_lock_name(call), at.lease);
+        const struct status_record n = status_record_find(state, native_lock_name(call), at.lease);
 
         if (n.flags) {
-            lead += is_alike(call, &n) - notes_are_alike(&n, of_holder);
+            lead += is_alike(call, &n) - status_record_same_setup(&n, of_holder);
         }
     }
     return lead > 0;
@@ -249,10 +249,10 @@ static bool outnumbers(const struct call *call, struct state_kv at, const struct
  * it. */
 static bool may_take_over(const struct call *call, const struct state_kv *holder)
 {
-    const struct note of_holder =
-        notes_find(call_state(call), native_lock_name(call), holder->lease);
+    const struct status_record of_holder =
+        status_record_find(call_state(call), native_lock_name(call), holder->lease);
 
-    return !(of_holder.flags & NOTE_PREFERRED) &&
+    return !(of_holder.flags & CANDIDATE_PREFERRED) &&
            (!differs_from(call, &of_holder) || outnumbers(call, *holder, &of_holder));
 }
 
@@ -271,13 +271,13 @@ static void put_preference(const struct call *call, const struct state_kv *holde
 void native_put_difference(const struct call *call, const struct state_kv *holder, struct jw *j)
 {
     const struct admin_request *r = native_request(call);
-    const struct note of_holder =
-        notes_find(call_state(call), native_lock_name(call), holder->lease);
+    const struct status_record of_holder =
+        status_record_find(call_state(call), native_lock_name(call), holder->lease);
 
     if (differs_from(call, &of_holder)) {
         jw_bool(j, "differs", true);
         lock_put_difference(j, "difference",
-                            &(struct note){.setup = r->setup, .parts = parts_of(r)}, &of_holder);
+                            &(struct status_record){.setup = r->setup, .parts = parts_of(r)}, &of_holder);
     }
 }
 
@@ -288,7 +288,7 @@ static bool stays_with_leader(const struct call *call)
     struct raft_view view;
 
     raft_view_get(node_raft(call->calls->config.node), &view);
-    return native_request(call)->note_flags & NOTE_FOLLOWS_LEADER && view.state == RAFT_LEADER &&
+    return native_request(call)->record_flags & CANDIDATE_FOLLOWS_LEADER && view.state == RAFT_LEADER &&
            !native_pause_of(call).revision;
 }
 
@@ -302,9 +302,9 @@ void native_put_standing(const struct call *call, const struct state_kv *own,
     }
     native_put_difference(call, holder, j);
     put_rank(call, own, own->lease == holder->lease, j);
-    if (r->note_flags & NOTE_CONSULTS && own->lease != holder->lease) {
+    if (r->record_flags & CANDIDATE_RETESTS && own->lease != holder->lease) {
         jw_u64(j, "choice", standby_choice(call_state(call), own));
-    } else if (r->note_flags & NOTE_CONSULTS) {
+    } else if (r->record_flags & CANDIDATE_RETESTS) {
         jw_u64(j, "attach_timeouts", lock_analysis_attach_timeouts(record_of(call)));
     }
     if (r->text[0] || r->member_id) {

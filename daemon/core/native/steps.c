@@ -39,7 +39,7 @@ void native_reply(struct call *call)
 
 /* ---- Writes ---- */
 
-bool native_note_release(struct call *call, const struct state_kv *kv)
+bool native_record_release(struct call *call, const struct state_kv *kv)
 {
     uint16_t prefix_size = state_candidate_prefix(kv);
     struct state_kv ahead;

@@ -52,9 +52,9 @@ static bool is_kept_by_leader(const struct node *n, mono_ms proved_since)
 static bool shows_split(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
     if (refusal->caller.is_known) {
-        return lost_note_call(n, peer, refusal);
+        return lost_record_dial(n, peer, refusal);
     }
-    const mono_ms proved_since = trust_peer(n, peer) ? refusals_note_proof(n, refusal) : 0;
+    const mono_ms proved_since = trust_peer(n, peer) ? refusals_record_removal_proof(n, refusal) : 0;
 
     return proved_since && is_kept_by_leader(n, proved_since);
 }
@@ -62,7 +62,7 @@ static bool shows_split(struct node *n, raft_id peer, const struct peer_refusal 
 void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
     if (refusal->is_survivor || shows_split(n, peer, refusal)) {
-        refusals_note_conflict(n, &n->refusals.survivor, peer);
+        refusals_record_conflict(n, &n->refusals.survivor, peer);
     }
     if (trust_peer(n, peer) && refusals_take_removal(n, peer, refusal)) {
         core_step(n, &(struct raft_event){.type = RAFT_EV_REMOVED});
@@ -82,9 +82,9 @@ void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
 {
     if ((code == -RD_EWRONG_CLUSTER || (signs.foreign && signs.foreign != peer)) &&
         membership_find(raft_membership(n->raft), peer)) {
-        refusals_note_conflict(n, &n->refusals.estranged, peer);
+        refusals_record_conflict(n, &n->refusals.estranged, peer);
     }
-    refusals_note_failed_dial(n, peer, code, why, signs.is_mute);
+    refusals_record_failed_dial(n, peer, code, why, signs.is_mute);
     change_server_unreachable(n, peer, code, why, signs);
     address_failed(n, peer, signs.is_unresolved);
 }

@@ -347,7 +347,7 @@ void node_witness(const struct node *n, struct leader_history *c)
         .is_gone = subject == view.gone,
         .disk = contact_disk(n, subject),
     };
-    leader_history_note(c, &facts);
+    leader_history_record(c, &facts);
     leader_history_find_names(c, &n->hosts.table);
 }
 

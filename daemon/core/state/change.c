@@ -14,7 +14,7 @@ void change_summarize(const struct change *change, struct summary *summary)
 {
     const struct kv_item *item = change_key(change);
 
-    summary_note(summary, item->key, item->key_size, change->revision);
+    summary_record(summary, item->key, item->key_size, change->revision);
 }
 
 void change_done(const struct change *change)

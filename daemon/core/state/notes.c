@@ -34,10 +34,10 @@ static struct cursor part_of(struct cursor *at, size_t size)
     return cursor_over(bytes, at->bad ? 0 : size);
 }
 
-static struct note decode(const struct kv_item *item)
+static struct status_record decode(const struct kv_item *item)
 {
     struct cursor at = cursor_over(kv_value(item), item->value_size);
-    struct note n = {.lease = item->lease, .flags = cursor_u32(&at)};
+    struct status_record n = {.lease = item->lease, .flags = cursor_u32(&at)};
 
     n.member = cursor_u32(&at);
     n.setup = cursor_u64(&at);
@@ -51,24 +51,24 @@ static struct note decode(const struct kv_item *item)
     return n;
 }
 
-struct note notes_find(const struct state *s, struct cursor name, uint64_t lease)
+struct status_record status_record_find(const struct state *s, struct cursor name, uint64_t lease)
 {
     struct buf key = BUF_INIT;
 
     put_key(name, lease, &key);
     const struct kv_item *item = kv_find(&s->map, key.data, key.size);
     buf_done(&key);
-    return item ? decode(item) : (struct note){0};
+    return item ? decode(item) : (struct status_record){0};
 }
 
-struct span notes_span(struct cursor name, uint64_t lease, struct buf *memory)
+struct span status_record_span(struct cursor name, uint64_t lease, struct buf *memory)
 {
     put_key(name, lease, memory);
     return (struct span){.key = memory->data, .key_size = (uint16_t)memory->size};
 }
 
-void notes_each(const struct state *s, struct cursor name,
-                bool (*cb)(void *arg, const struct note *n), void *arg)
+void status_record_each(const struct state *s, struct cursor name,
+                bool (*cb)(void *arg, const struct status_record *n), void *arg)
 {
     uint8_t end[STATE_KEY_MAX];
     struct buf key = BUF_INIT;
@@ -78,7 +78,7 @@ void notes_each(const struct state *s, struct cursor name,
     const struct span all = span_of_prefix(key.data, (uint16_t)key.size, end);
     for (struct kv_item *item = kv_first_in(&s->map, &all); item && goes_on;
          item = kv_next_in(item, &all)) {
-        const struct note n = decode(item);
+        const struct status_record n = decode(item);
 
         goes_on = cb(arg, &n);
     }
@@ -91,7 +91,7 @@ static void put_part(struct cursor part, struct buf *out)
     buf_put(out, part.data, part.left);
 }
 
-static void put_optional_fields(const struct note *n, struct buf *out)
+static void put_optional_fields(const struct status_record *n, struct buf *out)
 {
     const struct cursor last[] = {n->parts, n->facts, n->public_why};
     size_t count = sizeof last / sizeof *last;
@@ -110,7 +110,7 @@ static void put_optional_fields(const struct note *n, struct buf *out)
     }
 }
 
-void notes_put(const struct state *s, const struct note *n, struct buf *memory,
+void status_record_put(const struct state *s, const struct status_record *n, struct buf *memory,
                struct state_txn *txn)
 {
     put_key(n->name, n->lease, memory);
@@ -153,7 +153,7 @@ static struct cursor units_among(struct cursor parts)
 
 /* The hash does not cover the order of the units, so `parts` is compared too. That text may be
  * truncated or missing. */
-bool notes_are_alike(const struct note *a, const struct note *b)
+bool status_record_same_setup(const struct status_record *a, const struct status_record *b)
 {
     const struct cursor x = units_among(a->parts), y = units_among(b->parts);
     const size_t size = x.left < y.left ? x.left : y.left;

@@ -10,43 +10,43 @@
 #include "base/instance.h"
 #include "core/state/state.h"
 
-enum note_flag {                    /* the numbers are stored, and in the admin protocol */
-                 NOTE_AWARE = 1,    /* the client understands `drained` */
-                 NOTE_SERVICE = 2,  /* its lock should have a standby */
-                 NOTE_STARTS = 4,   /* as a holder, it is starting unless it sends `runs` */
+enum status_record_flag {                    /* the numbers are stored, and in the admin protocol */
+                 CANDIDATE_DRAINABLE = 1,    /* the client understands `drained` */
+                 CANDIDATE_SERVICE = 2,  /* its lock should have a standby */
+                 CANDIDATE_STARTS = 4,   /* as a holder, it is starting unless it sends `runs` */
                  CANDIDATE_UNCONFIRMED = 8, /* its check fails while it waits */
-                 NOTE_PROVEN = 16,  /* its check has passed while it waited */
-                 NOTE_STUCK = 32,   /* it cannot stop its work. A holder then keeps the lock */
+                 CANDIDATE_PROVEN = 16,  /* its check has passed while it waited */
+                 CANDIDATE_STUCK = 32,   /* it cannot stop its work. A holder then keeps the lock */
                  /* it is outside the queue; raftd sets this flag and the next two */
-                 NOTE_OUTSIDE = 64,
-                 NOTE_PREFERRED = 128,
-                 NOTE_DRAINED = 256,
-                 NOTE_STOPPING = 512,  /* as a holder, it stops its work, asked or not */
-                 NOTE_PAUSABLE = 1024, /* the client understands `paused` */
-                 NOTE_PAUSED =
+                 CANDIDATE_OUTSIDE = 64,
+                 CANDIDATE_PREFERRED = 128,
+                 CANDIDATE_DRAINED = 256,
+                 CANDIDATE_STOPPING = 512,  /* as a holder, it stops its work, asked or not */
+                 CANDIDATE_PAUSABLE = 1024, /* the client understands `paused` */
+                 CANDIDATE_PAUSED =
                      2048, /* the holder has paused, or (set by raftd) a pause keeps it outside */
-                 NOTE_CONSULTS = 4096, /* it confirms a choice only after a new test of its host */
-                 NOTE_TRIED = 8192,    /* its check has failed while it held the lock */
+                 CANDIDATE_RETESTS = 4096, /* it confirms a choice only after a new test of its host */
+                 CANDIDATE_TRIED = 8192,    /* its check has failed while it held the lock */
                  /* a holder whose check has failed keeps the lock as the last resort */
-                 NOTE_FAILING = 16384,
-                 NOTE_FAILED = 32768,          /* the holder stops because its work has failed */
-                 NOTE_CHECK_FAILED = 65536,    /* its check has detected that failure */
-                 NOTE_FOLLOWS_LEADER = 131072, /* the lock belongs on the member that leads */
+                 CANDIDATE_FAILING = 16384,
+                 CANDIDATE_FAILED = 32768,          /* the holder stops because its work has failed */
+                 CANDIDATE_CHECK_FAILED = 65536,    /* its check has detected that failure */
+                 CANDIDATE_FOLLOWS_LEADER = 131072, /* the lock belongs on the member that leads */
                  /* these flags alone create no record */
-                 NOTE_ABILITIES = NOTE_AWARE | NOTE_PAUSABLE,
-                 NOTE_OF_CLIENT = 63 | NOTE_STOPPING | NOTE_PAUSABLE | NOTE_PAUSED | NOTE_CONSULTS |
-                                  NOTE_TRIED | NOTE_FAILING | NOTE_FAILED | NOTE_CHECK_FAILED |
-                                  NOTE_FOLLOWS_LEADER,
+                 CANDIDATE_ABILITIES = CANDIDATE_DRAINABLE | CANDIDATE_PAUSABLE,
+                 CANDIDATE_CLIENT_FLAGS = 63 | CANDIDATE_STOPPING | CANDIDATE_PAUSABLE | CANDIDATE_PAUSED | CANDIDATE_RETESTS |
+                                  CANDIDATE_TRIED | CANDIDATE_FAILING | CANDIDATE_FAILED | CANDIDATE_CHECK_FAILED |
+                                  CANDIDATE_FOLLOWS_LEADER,
 };
 
-enum { NOTE_WHY_MAX = 240, NOTE_UNITS_MAX = 1000 }; /* bytes */
+enum { STATUS_RECORD_WHY_MAX = 240, STATUS_RECORD_UNITS_MAX = 1000 }; /* bytes */
 
-struct note {
+struct status_record {
     uint64_t lease;
-    uint32_t flags; /* enum note_flag; 0 if there is no record */
+    uint32_t flags; /* enum status_record_flag; 0 if there is no record */
     uint32_t member;
     uint64_t setup;     /* a hash of its addresses and units; 0: it has none */
-    uint64_t confirmed; /* with NOTE_CONSULTS, the last choice that it has confirmed; 0: none */
+    uint64_t confirmed; /* with CANDIDATE_RETESTS, the last choice that it has confirmed; 0: none */
     struct cursor name;
     struct cursor why; /* why it does not or could not work: printable UTF-8 */
     /* `why` may quote a script, so unprivileged users get this text instead. It may be missing. */
@@ -56,29 +56,29 @@ struct note {
     struct cursor facts; /* its encoded `struct instance_facts`; may be empty */
 };
 
-struct note notes_find(const struct state *s, struct cursor name, uint64_t lease);
+struct status_record status_record_find(const struct state *s, struct cursor name, uint64_t lease);
 
-static inline struct instance_facts notes_facts(const struct note *n)
+static inline struct instance_facts status_record_facts(const struct status_record *n)
 {
     return instance_decode(n->facts);
 }
 
 /* Returns true if the two candidates have the same addresses and units, with the units in the same
  * order. */
-bool notes_are_alike(const struct note *a, const struct note *b);
+bool status_record_same_setup(const struct status_record *a, const struct status_record *b);
 
 /* Returns the key of a candidate's status record as a span, for a watch. The span borrows from
  * `memory`, which must be empty. */
-struct span notes_span(struct cursor name, uint64_t lease, struct buf *memory);
+struct span status_record_span(struct cursor name, uint64_t lease, struct buf *memory);
 
 /* Calls `cb` for each status record of the lock `name`, until `cb` returns false. An empty name
  * selects the records of all locks, grouped by lock. */
-void notes_each(const struct state *s, struct cursor name,
-                bool (*cb)(void *arg, const struct note *n), void *arg);
+void status_record_each(const struct state *s, struct cursor name,
+                bool (*cb)(void *arg, const struct status_record *n), void *arg);
 
 /* Adds a put of the status record to `txn`, unless the state already has an identical record. The
  * operation borrows from `memory`, which must be empty. */
-void notes_put(const struct state *s, const struct note *n, struct buf *memory,
+void status_record_put(const struct state *s, const struct status_record *n, struct buf *memory,
                struct state_txn *txn);
 
 #endif

@@ -175,7 +175,7 @@ uint64_t own_leaving_since(const struct state *s, uint32_t member)
 
 /* ---- A loss of entries ---- */
 
-void own_note_loss(struct state *s, uint64_t revision, struct state_rows *rows)
+void internal_record_loss(struct state *s, uint64_t revision, struct state_rows *rows)
 {
     struct buf value = BUF_INIT;
 

@@ -31,7 +31,7 @@
 #include "core/state/state.h"
 
 #define OWN_PREFIX "\0raftd/"
-#define OWN_LOSS_KEY OWN_PREFIX "lost-after" /* own_note_loss(): u64 index, u64 revision */
+#define OWN_LOSS_KEY OWN_PREFIX "lost-after" /* internal_record_loss(): u64 index, u64 revision */
 
 struct own_key {
     uint16_t size;
@@ -110,8 +110,8 @@ uint64_t own_leaving_since(const struct state *s, uint32_t member);
 
 /* Records in an internal key that the log entries after the last applied one are lost, and that the
  * state continues at `revision`. `rows` may be NULL. */
-void own_note_loss(struct state *s, uint64_t revision, struct state_rows *rows);
-/* Returns true if the lease was granted before a loss of entries that own_note_loss() has recorded.
+void internal_record_loss(struct state *s, uint64_t revision, struct state_rows *rows);
+/* Returns true if the lease was granted before a loss of entries that internal_record_loss() has recorded.
  * Its client may then rely on keys that no longer exist. */
 bool own_is_outdated(const struct state *s, uint64_t lease);
 

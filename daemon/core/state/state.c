@@ -136,7 +136,7 @@ static void forget_deleted(struct state *s, struct state_rows *rows)
     kv_map_done(&s->deleted);
 }
 
-static void note_deleted(struct state *s, struct state_rows *rows)
+static void record_deleted(struct state *s, struct state_rows *rows)
 {
     forget_deleted(s, rows);
     for (uint32_t i = 0; i < s->run->changes_count; i++) {
@@ -163,7 +163,7 @@ static void make_revision(struct state *s, struct state_rows *rows)
         }
         return;
     }
-    note_deleted(s, rows);
+    record_deleted(s, rows);
     for (uint32_t i = 0; i < r->changes_count; i++) {
         history_add(s->history, &r->changes[i]);
         watch_set_notify(s->watches);
@@ -560,7 +560,7 @@ void state_data_rows(const struct state *s, struct state_rows *rows)
 /* Remembers a loaded key if it has the highest mod_revision so far, because a later search among
  * millions of keys would stall the event loop. The list is kept sorted; these keys are few, and
  * come almost in order. */
-static void note_newest(struct state *s, struct kv_item *item)
+static void record_newest(struct state *s, struct kv_item *item)
 {
     const uint64_t newest = s->newest.count ? s->newest.items[0]->mod_revision : 0;
 
@@ -589,7 +589,7 @@ static int load_key(struct state *s, const struct state_kv *kv)
     struct kv_item *item = kv_item_new(kv);
 
     kv_replace(&s->map, NULL, item);
-    note_newest(s, item);
+    record_newest(s, item);
     return 0;
 }
 

@@ -205,7 +205,7 @@ static uint16_t *hint_of(struct summary_table *t, const struct cut *key)
     return &t->hints[hash >> (64 - HINT_BITS)];
 }
 
-void summary_note(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision)
+void summary_record(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision)
 {
     struct cut cut;
 

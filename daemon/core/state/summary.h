@@ -25,7 +25,7 @@ struct summary summary_copy(const struct summary *s);
 /* Records that `key` has changed in `revision`. Revisions have to come in rising order. Repeating
  * an earlier revision lowers the revision of the key's part, so all later changes have to be
  * repeated too. */
-void summary_note(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision);
+void summary_record(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision);
 /* Returns true if it is certain that no key in the span has changed in this revision or a later
  * one. */
 bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t revision);

@@ -250,8 +250,8 @@ static bool is_only_news(const struct watch *w, const struct kv_item *item)
  * entries. */
 static bool is_before_loss(const struct state *s, uint64_t revision)
 {
-    const struct kv_item *note = kv_find(&s->map, OWN_LOSS_KEY, sizeof OWN_LOSS_KEY - 1);
-    struct cursor value = cursor_over(note ? kv_value(note) : NULL, note ? note->value_size : 0);
+    const struct kv_item *record = kv_find(&s->map, OWN_LOSS_KEY, sizeof OWN_LOSS_KEY - 1);
+    struct cursor value = cursor_over(record ? kv_value(record) : NULL, record ? record->value_size : 0);
 
     (void)cursor_u64(&value);
     return revision < cursor_u64(&value) || revision + s->index < s->revision;

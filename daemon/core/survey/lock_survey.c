@@ -35,7 +35,7 @@ static void add_unready(struct lock_hosts *h, struct lock_unready unready)
     }
 }
 
-static void add_waiting(struct reading *r, const struct note *n, uint64_t lease, uint32_t obstacles,
+static void add_waiting(struct reading *r, const struct status_record *n, uint64_t lease, uint32_t obstacles,
                         struct lock_unready host)
 {
     const struct standby_words words = standby_words_of(obstacles);
@@ -63,10 +63,10 @@ static void add_differing(struct lock_hosts *h, struct lock_differing differing)
 /* Returns true if this standby will ask for the lock as the preferred host, and get it. raftctl
  * does not ask while its check fails, or after the check has failed there with the lock
  * (request_lock_if_preferred()). */
-static bool takes_over(const struct note *n, uint32_t obstacles, const struct note *of_holder)
+static bool takes_over(const struct status_record *n, uint32_t obstacles, const struct status_record *of_holder)
 {
-    return (n->flags & (NOTE_PREFERRED | CANDIDATE_UNCONFIRMED | NOTE_TRIED)) == NOTE_PREFERRED &&
-           !obstacles && !(of_holder->flags & NOTE_PREFERRED);
+    return (n->flags & (CANDIDATE_PREFERRED | CANDIDATE_UNCONFIRMED | CANDIDATE_TRIED)) == CANDIDATE_PREFERRED &&
+           !obstacles && !(of_holder->flags & CANDIDATE_PREFERRED);
 }
 
 static void read_queue(const struct node *node, mono_ms now, struct cursor name, struct reading *r)
@@ -76,14 +76,14 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
     const uint32_t counted =
         facts.is_in_touch ? STANDBY_KNOWN : STANDBY_KNOWN & ~STANDBY_MEMBER_FAULTS;
     struct state_kv at = r->hosts->queue.first;
-    const struct note of_holder = notes_find(state, name, at.lease);
+    const struct status_record of_holder = status_record_find(state, name, at.lease);
     const bool is_paused = pauses_find(state, name).revision != 0;
 
     r->hosts->units = of_holder.units;
     (void)add_member(r, candidate_flags_find(state, at.lease).member);
     for (uint32_t place = 1;
          place <= LOCK_HOSTS_MAX && state_behind(state, at.key, at.key_size, &at); place++) {
-        const struct note n = notes_find(state, name, at.lease);
+        const struct status_record n = status_record_find(state, name, at.lease);
         const struct lock_unready host = {.member = candidate_flags_find(state, at.lease).member,
                                           .place = place};
         const uint32_t obstacles = standby_obstacles(&facts, &at, 0);
@@ -100,7 +100,7 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
 
 /* Lists a host that has lost the lock but cannot stop its work, whatever else its member does. It
  * is listed only once, although a host that has restarted has two such status records. */
-static void add_leftover(struct reading *r, const struct note *n)
+static void add_leftover(struct reading *r, const struct status_record *n)
 {
     static const char stuck[] = "stuck";
     struct lock_hosts *h = r->hosts;
@@ -118,25 +118,25 @@ static void add_leftover(struct reading *r, const struct note *n)
 /* Adds one status record to the facts about a lock's hosts. Returns false when enough were read.
  * Each member counts once, because a host that leaves or rejoins the queue has two leases for a
  * moment, each with a status record. */
-static bool read_note(void *reading, const struct note *n)
+static bool read_status_record(void *reading, const struct status_record *n)
 {
     struct reading *r = reading;
     const struct lock_unready drained = {.state = "drained", .member = n->member};
     const struct lock_unready out = {"out", n->member, 0, n->why, n->public_why};
-    const bool is_only_paused = (n->flags & (NOTE_PAUSED | NOTE_DRAINED)) == NOTE_PAUSED;
+    const bool is_only_paused = (n->flags & (CANDIDATE_PAUSED | CANDIDATE_DRAINED)) == CANDIDATE_PAUSED;
 
-    r->hosts->is_service |= (n->flags & NOTE_SERVICE) != 0;
+    r->hosts->is_service |= (n->flags & CANDIDATE_SERVICE) != 0;
     if (!r->hosts->queue.length && !r->hosts->units.left) {
         r->hosts->units = n->units;
     }
-    if (n->flags & NOTE_OUTSIDE && n->flags & NOTE_STUCK) {
+    if (n->flags & CANDIDATE_OUTSIDE && n->flags & CANDIDATE_STUCK) {
         add_leftover(r, n);
-    } else if (n->flags & NOTE_OUTSIDE && !is_only_paused && add_member(r, n->member)) {
-        const struct instance_facts facts = notes_facts(n);
+    } else if (n->flags & CANDIDATE_OUTSIDE && !is_only_paused && add_member(r, n->member)) {
+        const struct instance_facts facts = status_record_facts(n);
 
         r->hosts->has_outsider = true;
-        add_unready(r->hosts, n->flags & NOTE_DRAINED ? drained : out);
-        if (!(n->flags & NOTE_DRAINED) && n->why.left &&
+        add_unready(r->hosts, n->flags & CANDIDATE_DRAINED ? drained : out);
+        if (!(n->flags & CANDIDATE_DRAINED) && n->why.left &&
             !(facts.has_ended && cause_is_failure(&facts.cause))) {
             r->hosts->unfit = out;
         }
@@ -154,7 +154,7 @@ void lock_hosts_read(const struct node *node, mono_ms now, struct cursor name,
     if (out->queue.length) {
         read_queue(node, now, name, &r);
     }
-    notes_each(state, name, read_note, &r);
+    status_record_each(state, name, read_status_record, &r);
     out->lacks_standby =
         out->is_service && out->queue.length && !out->standbys && !pauses_find(state, name).revision;
     out->steps += r.notes;
@@ -171,7 +171,7 @@ struct search {
     struct cursor last; /* the name that was added last */
 };
 
-static bool find_note(void *is_found, const struct note *n)
+static bool find_status_record(void *is_found, const struct status_record *n)
 {
     *(bool *)is_found = n->flags != 0;
     return false;
@@ -184,10 +184,10 @@ static struct lock_facts facts_of(const struct search *s, struct cursor name,
 {
     const struct state *state = node_state(s->node);
     struct lock_hosts h = {.queue = state_lock_queue(state, name.data, name.left)};
-    bool has_note = false;
+    bool has_status_record = false;
 
-    notes_each(state, name, find_note, &has_note);
-    if (has_note) {
+    status_record_each(state, name, find_status_record, &has_status_record);
+    if (has_status_record) {
         lock_hosts_read(s->node, s->now, name, &h);
     }
     const bool is_held = h.queue.length > 0, is_paused = pauses_find(state, name).revision != 0;
@@ -277,11 +277,11 @@ static bool add_paused_lock(void *search, const struct pause *p)
     return s->scan->count < LOCK_SCAN_MAX - 1; /* the first status record needs a slot */
 }
 
-static bool add_noted_lock(void *search, const struct note *n)
+static bool add_noted_lock(void *search, const struct status_record *n)
 {
     struct search *s = search;
 
-    if (n->flags & (NOTE_SERVICE | NOTE_OUTSIDE | NOTE_STUCK | NOTE_STOPPING) &&
+    if (n->flags & (CANDIDATE_SERVICE | CANDIDATE_OUTSIDE | CANDIDATE_STUCK | CANDIDATE_STOPPING) &&
         by_name(n->name, s->last)) {
         s->last = n->name;
         if (!pauses_find(node_state(s->node), n->name).revision) {
@@ -303,7 +303,7 @@ void lock_scan_all(const struct node *node, mono_ms now, uint64_t now_ms,
         add_lock(&s, cursor_over(h->logged[i]->name, h->logged[i]->name_size), h->logged[i]);
     }
     pauses_each(node_state(node), add_paused_lock, &s);
-    notes_each(node_state(node), cursor_over(NULL, 0), add_noted_lock, &s);
+    status_record_each(node_state(node), cursor_over(NULL, 0), add_noted_lock, &s);
     out->steps += s.notes;
 }
 

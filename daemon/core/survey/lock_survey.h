@@ -20,7 +20,7 @@ struct lock_unready {
     const char *state; /* a word for programs */
     uint32_t member;
     uint32_t place;                /* position in the queue: 1 is next, 0 is outside */
-    struct cursor why, public_why; /* as in struct note */
+    struct cursor why, public_why; /* as in struct status_record */
 };
 
 struct lock_differing { /* a candidate with other addresses or units than the holder */

@@ -50,16 +50,16 @@ static struct lock lock_of(const struct scan_context *l, const struct lock_facts
 {
     const struct state *state = node_state(l->node);
     const uint64_t lease = state_lock_queue(state, f->name.data, f->name.left).first.lease;
-    const struct note note = notes_find(state, f->name, lease);
+    const struct status_record note = status_record_find(state, f->name, lease);
     const struct lock_log *log = f->record ? f->record->log : nullptr;
     const struct lock_change *after = log ? log->changes + log->count : nullptr;
     struct lock k = {.facts = f,
                      .holder = lock_flags_of(state, f->name, lease),
                      .lease = state_lease(state, lease),
-                     .reported = notes_facts(&note),
+                     .reported = status_record_facts(&note),
                      .flags = note.flags,
                      .is_listed = is_listed(l, f->name),
-                     .is_supervised = note.flags & (NOTE_SERVICE | NOTE_STARTS) || note.setup,
+                     .is_supervised = note.flags & (CANDIDATE_SERVICE | CANDIDATE_STARTS) || note.setup,
                      .held_ms = log ? lock_change_age_ms(after - 1, l->in->wall_ms) : UINT32_MAX,
                      .end = log ? end_before(log, after) : nullptr};
     const struct node_member_health *member = scan_member(l, k.holder.member);
@@ -92,7 +92,7 @@ static enum service_ending ending_of(const struct lock *k, const struct lock_cha
     if (lock_analysis_is_failure(c)) {
         return SERVICE_END_FAILED;
     }
-    if (c->cause == LOCK_END_MOVED && k->flags & NOTE_PREFERRED) {
+    if (c->cause == LOCK_END_MOVED && k->flags & CANDIDATE_PREFERRED) {
         return SERVICE_END_OWN_MOVE;
     }
     if (c->cause == LOCK_END_RELEASED && (c->was_service || (k->is_listed && c->said_why))) {
@@ -103,7 +103,7 @@ static enum service_ending ending_of(const struct lock *k, const struct lock_cha
 
 /* Feeds the end of one holder into the service's status. A holder whose lease has expired was last
  * known to run one TTL before that. */
-static void note_end(const struct scan_context *l, const struct lock *k, const struct lock_change *c,
+static void record_end(const struct scan_context *l, const struct lock *k, const struct lock_change *c,
                      struct service_status *s)
 {
     const bool has_lost_lock =
@@ -115,12 +115,12 @@ static void note_end(const struct scan_context *l, const struct lock *k, const s
                                     .age_ms = lock_change_age_ms(c, l->in->wall_ms),
                                     .failing_ms = c->failure ? c->failure->failing_ms : c->ttl_ms};
 
-    service_note_end(s, &end, scan_time(l));
+    service_record_end(s, &end, scan_time(l));
 }
 
 /* Feeds the cause of the last holder's failure into the service record. If the holder gave none, as
  * with an etcd client, the cause is derived from how it left. */
-static void note_cause(const struct scan_context *l, const struct lock *k, struct service_record *r)
+static void record_cause(const struct scan_context *l, const struct lock *k, struct service_record *r)
 {
     const struct lock_change *c = k->end;
 
@@ -132,7 +132,7 @@ static void note_cause(const struct scan_context *l, const struct lock *k, struc
                                               : c->cause == LOCK_END_RELEASED ? CAUSE_EXIT
                                                                               : CAUSE_OTHER};
 
-        service_note_cause(r, c->failure ? &c->failure->cause : &implied, c->previous,
+        service_record_cause(r, c->failure ? &c->failure->cause : &implied, c->previous,
                            lock_change_age_ms(c, l->in->wall_ms), scan_time(l));
     }
 }
@@ -140,7 +140,7 @@ static void note_cause(const struct scan_context *l, const struct lock *k, struc
 /* Feeds the ends of holders that the service record has not counted into it, the oldest first. A
  * new record gets only the last end, and only if the lock is free or the direct successor has not
  * been up yet. */
-static void note_ends(const struct scan_context *l, const struct lock *k, bool is_new,
+static void record_ends(const struct scan_context *l, const struct lock *k, bool is_new,
                       struct service_status *s)
 {
     const struct lock_change *first = k->end;
@@ -151,7 +151,7 @@ static void note_ends(const struct scan_context *l, const struct lock *k, bool i
             lock_change_age_ms(k->end, l->in->wall_ms) < k->held_ms + SERVICE_RESTART_MS;
 
         if (!k->facts->is_held || (is_young && is_successor)) {
-            note_end(l, k, k->end, s);
+            record_end(l, k, k->end, s);
         }
         s->end_serial = k->end->revision;
     }
@@ -163,7 +163,7 @@ static void note_ends(const struct scan_context *l, const struct lock *k, bool i
     }
     for (; first <= k->end; first++) {
         if (lock_cause_is_end(first->cause)) {
-            note_end(l, k, first, s);
+            record_end(l, k, first, s);
         }
     }
 }
@@ -176,7 +176,7 @@ enum { RECORD_LAG_MS = SERVICE_REFRESH_MS + SCAN_INTERVAL_MS };
 /* Records the time of the holder's last renewal, which only the leader knows. A time that no leader
  * has updated for longer than the lease could last is dropped, because a leader of 0.9.0 reports
  * none. */
-static void note_renewal(const struct scan_context *l, const struct lock *k, struct service_status *s)
+static void record_renewal(const struct scan_context *l, const struct lock *k, struct service_status *s)
 {
     const uint64_t age_ms = k->lease ? node_lease_renewed_ms_ago(l->node, k->lease) : UINT64_MAX;
 
@@ -215,7 +215,7 @@ static bool has_only_waited(const struct scan_context *l, const struct lock *k,
 
 static enum service_phase phase_of_holder(const struct lock *k, uint64_t failing_ms)
 {
-    if (failing_ms || k->holder.is_failing || k->flags & NOTE_FAILED || k->holder.is_down ||
+    if (failing_ms || k->holder.is_failing || k->flags & CANDIDATE_FAILED || k->holder.is_down ||
         k->holder.is_stuck) {
         return SERVICE_PHASE_FAILS;
     }
@@ -244,13 +244,13 @@ static void observe_holder(const struct scan_context *l, const struct lock *k,
     o->is_silent = o->failing_ms > 0 || (was_silent && !is_renewed) ||
                    (k->renews_often && o->idle_ms > ttl_ms / 2);
     o->phase = phase_of_holder(k, o->failing_ms);
-    if (k->holder.is_failing || k->flags & NOTE_CHECK_FAILED) {
+    if (k->holder.is_failing || k->flags & CANDIDATE_CHECK_FAILED) {
         o->failing_ms = max_u64(o->failing_ms, k->reported.failing_ms);
     }
     o->facts = k->reported;
     o->running_ms = k->held_ms;
     o->start_ms = k->reported.start_ms;
-    o->has_check = k->flags & NOTE_STARTS;
+    o->has_check = k->flags & CANDIDATE_STARTS;
     o->settle_ms = o->has_check               ? 0
                    : has_only_waited(l, k, s) ? UINT64_MAX
                                               : SERVICE_SETTLE_MS + (was_silent ? ttl_ms : 0);
@@ -281,8 +281,8 @@ static enum service_phase phase_of_free(const struct lock *k, const struct lock_
 static struct service_standby standby_of(const struct scan_context *l, const struct lock *k,
                                          struct lock_standby standby)
 {
-    const struct note note = notes_find(node_state(l->node), k->facts->name, standby.lease);
-    const struct instance_facts facts = notes_facts(&note);
+    const struct status_record note = status_record_find(node_state(l->node), k->facts->name, standby.lease);
+    const struct instance_facts facts = status_record_facts(&note);
     const bool reports_failure = facts.has_ended && cause_is_failure(&facts.cause);
 
     struct service_standby found = {.member = standby.member,
@@ -329,7 +329,7 @@ static struct lock_unready unfit_host(const struct scan_context *l, const struct
 
 /* While all hosts are out of the queue, records the reason of a host that cannot take the lock as
  * the cause of the outage, unless a run has failed since that reason appeared. */
-static void note_unfit_host(const struct scan_context *l, const struct lock *k, struct service_record *r)
+static void record_unfit_host(const struct scan_context *l, const struct lock *k, struct service_record *r)
 {
     const struct service_failure *failure = service_present_failure(r);
     const struct lock_unready host = unfit_host(l, k);
@@ -361,14 +361,14 @@ static struct service_record *advance(const struct scan_context *l, const struct
     if (l->is_first || (l->follows_election && l->unled_ms > SERVICE_SETTLE_MS)) {
         service_record_unconfirmed(&r->status, l->unled_ms, scan_time(l));
     }
-    note_ends(l, k, is_new, &r->status);
-    note_cause(l, k, r);
-    note_renewal(l, k, &r->status);
+    record_ends(l, k, is_new, &r->status);
+    record_cause(l, k, r);
+    record_renewal(l, k, &r->status);
 
     struct service_observation o = observe(l, k, &r->status);
     o.is_silent |= was_in_outage && may_have_ended(l, k);
     service_observe(r, &o, scan_time(l));
-    note_unfit_host(l, k, r);
+    record_unfit_host(l, k, r);
     return r;
 }
 
@@ -381,7 +381,7 @@ static const char *holder_text(const struct lock *k, const struct service_status
            : s->at[SERVICE_DOUBTED] != SERVICE_NEVER
                ? "has not renewed its lease under the present leader"
            : k->holder.is_failing   ? "fails its check, and no other host is better"
-           : k->flags & NOTE_FAILED ? "has failed, and is still stopping"
+           : k->flags & CANDIDATE_FAILED ? "has failed, and is still stopping"
            : k->facts->is_starting  ? "is starting"
            : k->facts->is_moving    ? "is stopping"
            : s->failures > 1        ? "has not run for 10s yet"
@@ -506,7 +506,7 @@ static void find_of_lock(const struct scan_context *l, const struct lock_facts *
     if (is_service(l, &k, key)) {
         struct service_record *r = advance(l, &k, key);
 
-        services_note_failure(l, r, &draft);
+        services_record_failure(l, r, &draft);
         add_service_problems(l, &k, r, draft);
     }
     add_if(l, f->is_stuck, PROBLEM_LOCK_STUCK, f->name,

@@ -71,7 +71,7 @@ struct problem_draft services_draft(const struct scan_context *l, const struct s
 void services_recall(const struct scan_context *l, uint64_t key, struct problem_draft draft);
 /* Adds the last failure of the service to the history of problems, unless a listed outage already
  * covers it. */
-void services_note_failure(const struct scan_context *l, struct service_record *r,
+void services_record_failure(const struct scan_context *l, struct service_record *r,
                            const struct problem_draft *draft);
 /* Adds the warning in `draft` if the service has failed on each standby, or if it has no standby
  * although `needs_one` is set. */

@@ -39,7 +39,7 @@ static raft_id find_maintained(const struct scan_context *l)
     return planned->maintained;
 }
 
-static void note_maintenance(const struct scan_context *l, struct problem_context *out)
+static void record_maintenance(const struct scan_context *l, struct problem_context *out)
 {
     const raft_id member = find_maintained(l);
 
@@ -76,6 +76,6 @@ void planned_begin_scan(const struct scan_context *l)
         planned->membership = membership;
         planned->membership_seen_at = l->in->now;
     }
-    note_maintenance(l, &l->list->context);
+    record_maintenance(l, &l->list->context);
     l->list->context.is_new_cluster = is_new_cluster(l);
 }

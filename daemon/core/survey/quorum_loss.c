@@ -43,7 +43,7 @@ void quorum_loss_begin_scan(const struct scan_context *l)
 }
 
 /* Records that the quorum is missing, once that problem has become critical. */
-static void note_loss(const struct scan_context *l)
+static void record_loss(const struct scan_context *l)
 {
     const bool is_missing = l->members->tally.able < l->members->need;
 
@@ -95,7 +95,7 @@ static void find_recovery(const struct scan_context *l)
 void quorum_loss_find(const struct scan_context *l)
 {
     if (l->list->is_partial) {
-        note_loss(l);
+        record_loss(l);
     } else if (l->list->context.has_regained_quorum) {
         find_recovery(l);
     }

@@ -85,13 +85,13 @@ static void resume(const struct scan_context *l, struct service_status *s)
 
     if (start_times_find(l->list->start_times, ~s->key, &age_ms) && age_ms >= SERVICE_CRITICAL_MS &&
         start_times_find(l->list->start_times, s->key, &age_ms)) {
-        service_note_outage(s, age_ms, scan_time(l));
+        service_record_outage(s, age_ms, scan_time(l));
     }
     for (struct resumed_outage *o = l->scan->resumed; o < l->scan->resumed + PROBLEMS_MAX;
          o++) {
         if (o->key == s->key) {
             age_ms = l->in->wall_ms - min_u64(l->in->wall_ms, o->since_ms);
-            service_note_outage(s, max_u64(age_ms, SERVICE_CRITICAL_MS), scan_time(l));
+            service_record_outage(s, max_u64(age_ms, SERVICE_CRITICAL_MS), scan_time(l));
             o->key = 0;
         }
     }
@@ -177,7 +177,7 @@ struct problem_draft services_draft(const struct scan_context *l, const struct s
     return draft;
 }
 
-void services_note_failure(const struct scan_context *l, struct service_record *r,
+void services_record_failure(const struct scan_context *l, struct service_record *r,
                            const struct problem_draft *draft)
 {
     const struct service_failure *f =

@@ -61,7 +61,7 @@ static void find_all_problems(const struct scan_context *l, struct buf *line)
 
 /* Raises the finding no_claim if this leader has had no lease for a while. The followers need that
  * finding, because they hear the leader and would find nothing wrong themselves. */
-static void note_lease(struct problem_scan *scan, struct node *node, const struct scan_context *l)
+static void report_missing_lease(struct problem_scan *scan, struct node *node, const struct scan_context *l)
 {
     enum { NO_LEASE_TIMEOUT_MS = 3000 }; /* a new leader needs a commit first */
     const bool lacks = l->public.state == NODE_LEADER && !l->public.leader;
@@ -88,7 +88,7 @@ void problem_scan_run(struct problem_scan *scan, struct node *node, const struct
 
     node_public_get(node, in->now, &l.public);
     node_health_get(node, in->now, &out->members);
-    note_lease(scan, node, &l);
+    report_missing_lease(scan, node, &l);
     out->applications_down = 0;
     l.list->overflow = &scan->overflow;
     problem_list_clear(l.list);

@@ -23,7 +23,7 @@ static_assert(FRAME_HEAD + FRAME_HEADER_MAX + STATE_VALUE_MAX <= FRAME_ADMIN_MAX
     X(keys_only, keys_only) X(lease, lease) X(unless_held, unless_held) \
     X(ttl_ms, ttl_ms) X(prefix, prefix) X(progress, progress) \
     X(yields, yields) X(runs, runs) X(unfit, unfit) \
-    X(note_flags, note_flags) X(setup, setup) X(confirms, confirms) \
+    X(note_flags, record_flags) X(setup, setup) X(confirms, confirms) \
     X(reason, reason) X(grace_ms, grace_ms) X(timed, timed) \
     X(starting, starting) X(start_ms, start_ms) X(failing_ms, failing_ms) \
     X(will_force, will_force) X(linger_ms, linger_ms)

@@ -100,7 +100,7 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
                          "4 watches are open on this connection, the limit", "");
         return;
     }
-    places_note_request(c, command->kind == ADMIN_RENEWAL);
+    admission_record_request(c, command->kind == ADMIN_RENEWAL);
     if (c->is_overflow && shows_sidecar(command->kind, request)) {
         places_refuse_sidecar(c, request->id);
         return;

@@ -165,7 +165,7 @@ void admission_set_privileged(struct admin_conn *c, bool may_change);
 void places_leave(struct admin_conn *c);
 /* Records that the connection has sent a request. An overflow connection becomes a resident if
  * there is room now, and otherwise the most recently active overflow connection. */
-void places_note_request(struct admin_conn *c, bool renews);
+void admission_record_request(struct admin_conn *c, bool renews);
 /* Refuses request `id`, because it would make an overflow connection a sidecar. Also closes the
  * connection, unless it has open calls. */
 void places_refuse_sidecar(struct admin_conn *c, uint64_t id);

@@ -132,7 +132,7 @@ static bool may_reside(struct admin_conn *c, bool renews)
     return c->admin->places.all.residents < most && !user_is_full(c) && !lacks_descriptors(c);
 }
 
-void places_note_request(struct admin_conn *c, bool renews)
+void admission_record_request(struct admin_conn *c, bool renews)
 {
     if (c->is_overflow) {
         places_leave(c);

@@ -185,7 +185,7 @@ void api_lend_descriptors(struct api *a, uint64_t count)
 
 /* Records which limits were reached in this turn, so that the operator learns of them. Clients of
  * gRPC retry, and often report nothing. */
-static void note_limits(struct api *a)
+static void record_reached_limits(struct api *a)
 {
     struct frontend *port = a->shared.frontend;
     const mono_ms now = port->calls->now;
@@ -357,7 +357,7 @@ void api_turn(struct api *a)
     if (a->shared.calls->tidied_at == now) {
         mem_cache_done(&a->shared.blocks);
     }
-    note_limits(a);
+    record_reached_limits(a);
     etcd_health_turn(a->shared.frontend);
     grpc_turn(a->grpc);
     http_server_turn(a->shared.server, now);

@@ -187,7 +187,7 @@ static struct group *group_new(struct owners *o, int directory, const char *path
     return g;
 }
 
-static void note_astray(struct group *g)
+static void record_astray(struct group *g)
 {
     g->astray_since = g->astray_since ? g->astray_since : now_of(g->all);
     g->all->is_busy = true;
@@ -217,7 +217,7 @@ static void examine(struct group *g)
                  LOG_STR("cgroup", g->path));
         settle(g, DISMISSED);
     } else {
-        note_astray(g);
+        record_astray(g);
     }
 }
 
@@ -290,7 +290,7 @@ void owners_check_named(struct owners *o, struct call *call, struct origin *orig
     } else if (g->fate == WATCHED && now_of(o) >= g->verified_at + TICK_MS) {
         g->verified_at = now_of(o);
         if (verify(o, origin, g->path, false) != g) {
-            note_astray(g);
+            record_astray(g);
         }
     }
     buf_done(&text);

@@ -107,7 +107,7 @@ static const char *what_is_awaited(const struct wait *w, struct buf *out)
 
 /* Prints what the command is waiting for, if that differs from the last note, which is kept in
  * `printed`. */
-static void note_wait(const struct wait *w, struct buf *printed)
+static void print_wait_phase(const struct wait *w, struct buf *printed)
 {
     struct buf text = BUF_INIT;
 
@@ -154,7 +154,7 @@ static int poll_until_moved(struct wait *w, struct buf *printed, struct ctl_erro
             return give_up(w, e);
         }
         if (waited >= PROGRESS_CALM_MS) {
-            note_wait(w, printed);
+            print_wait_phase(w, printed);
         }
         (void)wait_again(deadline, min_u64(1 + waited / 10, POLL_MS_MAX));
     }

@@ -17,7 +17,7 @@
 
 enum { CALM_MS = 2000, BACKUP_PROGRESS_EVERY_MS = 500 };
 enum {
-    NOTE_WAIT_MS = 2000, /* a raftd that hangs must not delay the backup's own error for long */
+    REPORT_WAIT_MS = 2000, /* a raftd that hangs must not delay the backup's own error for long */
     SERIES_MS = 15 * 60 * 1000, /* without a result by then, raftd counts the backup as failed */
 };
 
@@ -267,9 +267,9 @@ static int to_series(struct taking *t, const char *directory, uint64_t keep, str
 /* Reports a step of the backup to raftd with `note-backup`, and waits briefly for the answer, on
  * which the backup does not depend. Returns false if raftd has refused the request, because it does
  * not know it or this user is unprivileged. */
-static bool note(const struct ctl *ctl, const char *step, const char *why)
+static bool report_step(const struct ctl *ctl, const char *step, const char *why)
 {
-    const uint64_t deadline = ctl_deadline(min_u64(ctl->timeout_ms, NOTE_WAIT_MS));
+    const uint64_t deadline = ctl_deadline(min_u64(ctl->timeout_ms, REPORT_WAIT_MS));
     struct admin_request request = {.command = "note-backup",
                                     .timeout_ms = SERIES_MS,
                                     .value = why ? blob_copy(why, strlen(why)) : NULL};
@@ -340,12 +340,12 @@ int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (inv->set[OPT_FORGET]) {
         return forget_series(ctl, inv, e);
     }
-    const bool is_noted = inv->set[OPT_KEEP_NEWEST] && !ctl->streams && note(ctl, "begun", NULL);
+    const bool is_noted = inv->set[OPT_KEEP_NEWEST] && !ctl->streams && report_step(ctl, "begun", NULL);
     const int code = back_up(ctl, inv, e);
 
     if (is_noted) {
         client_close(&ctl->client); /* raftd may have no slot for a second connection */
-        (void)note(ctl, code ? "failed" : "succeeded", code ? e->message : NULL);
+        (void)report_step(ctl, code ? "failed" : "succeeded", code ? e->message : NULL);
     }
     return code;
 }

@@ -21,7 +21,7 @@ static void copy_name(const struct state_kv *kv, char name[LEASED_NAME_SIZE])
     (void)snprintf(name + size, sizeof "...", "%s", is_long ? "..." : "");
 }
 
-static bool note_key(void *arg, const struct state_kv *kv)
+static bool count_key(void *arg, const struct state_kv *kv)
 {
     const struct search *search = arg;
     struct leased *l = search->found;
@@ -39,8 +39,8 @@ static bool note_key(void *arg, const struct state_kv *kv)
 void leased_find(const struct state *s, struct leased *out)
 {
     *out = (struct leased){0};
-    state_each(s, NULL, 0, NULL, 0, note_key, &(struct search){out, false});
-    state_each(s, NULL, 0, NULL, 0, note_key, &(struct search){out, true});
+    state_each(s, NULL, 0, NULL, 0, count_key, &(struct search){out, false});
+    state_each(s, NULL, 0, NULL, 0, count_key, &(struct search){out, true});
 }
 
 static bool may_name_leader(const struct state_kv *kv)
@@ -55,7 +55,7 @@ static bool may_name_leader(const struct state_kv *kv)
            (size > end && memcmp(kv->key + size - end, lavinmq, end) == 0);
 }
 
-static bool note_outdated(void *name, const struct state_kv *kv)
+static bool find_outdated_key(void *name, const struct state_kv *kv)
 {
     if (!may_name_leader(kv)) {
         return true;
@@ -67,7 +67,7 @@ static bool note_outdated(void *name, const struct state_kv *kv)
 bool leased_find_outdated(const struct state *s, char name[LEASED_NAME_SIZE])
 {
     name[0] = 0;
-    state_each(s, NULL, 0, NULL, 0, note_outdated, name);
+    state_each(s, NULL, 0, NULL, 0, find_outdated_key, name);
     return name[0] != 0;
 }
 

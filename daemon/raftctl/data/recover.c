@@ -343,7 +343,7 @@ static int job(const void *arg, void *answer)
 
 /* Prints the advice about leased keys. It prints each line separately, because ctl_note() shows a
  * line feed as '?'. */
-static void note_advice(const struct ctl *ctl, const struct leased *leased)
+static void print_advice(const struct ctl *ctl, const struct leased *leased)
 {
     struct buf advice = BUF_INIT;
 
@@ -372,7 +372,7 @@ static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const s
     ctl_note(ctl, "  the revision becomes %" PRIu64, p->numbers.revision);
     ctl_note(ctl, "  all holders of locks and waiting clients are evicted");
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
-    note_advice(ctl, &p->leased);
+    print_advice(ctl, &p->leased);
     if (p->numbers.could_be_short) {
         ctl_note(ctl, NUMBERS_LONG);
     }

@@ -139,7 +139,7 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
 }
 
 /* Warns if the restored data directory belongs to root, as it does when root has created it. */
-static void note_owner(const struct ctl *ctl, const char *data_dir)
+static void warn_of_root_owner(const struct ctl *ctl, const char *data_dir)
 {
     struct stat st;
 
@@ -214,7 +214,7 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     code = code ? code : make_store(&p, inv, e);
     code = code ? code : print(ctl, &p, e);
     if (code == 0) {
-        note_owner(ctl, target.data_dir);
+        warn_of_root_owner(ctl, target.data_dir);
     }
     backup_done(&p.backup);
     return code;

@@ -73,7 +73,7 @@ static void write_section(struct report *r, const char *title, struct buf *text)
     buf_done(text);
 }
 
-static void note_missing(struct report *r, const char *title, const char *why)
+static void record_missing(struct report *r, const char *title, const char *why)
 {
     struct buf text = BUF_INIT, hidden = BUF_INIT;
 
@@ -162,15 +162,15 @@ static bool write_part(struct report *r, const struct part *p)
     struct runner run;
 
     if (!run_part(r, p, &run, &text)) {
-        note_missing(r, p->title, "it is too long, so the report has only its end");
+        record_missing(r, p->title, "it is too long, so the report has only its end");
     }
     if (run.end.status != 0) {
         buf_printf(&why, "%s: ", p->words[0]);
         runner_describe(&run, &why);
-        note_missing(r, p->title, buf_str(&why));
+        record_missing(r, p->title, buf_str(&why));
     } else if (strstr(buf_str(&text), "No journal files were") ||
                strstr(buf_str(&text), "Hint: You are currently not seeing messages")) {
-        note_missing(r, p->title, "this host has no journal, or only root may read all of it");
+        record_missing(r, p->title, "this host has no journal, or only root may read all of it");
     }
     if (p->keeps) {
         filter_lines(&text, p->keeps);
@@ -200,7 +200,7 @@ static void write_view(struct report *r, const char *title, const char *const *w
 
 /* Adds the systemd unit of a process to `r->units`. The unit is the first service in the process's
  * control group. */
-static void note_unit(struct report *r, json_int_t pid)
+static void record_unit(struct report *r, json_int_t pid)
 {
     char path[64], groups[4096] = "";
 
@@ -232,10 +232,10 @@ static bool find_units(struct report *r)
     const bool answers = answer || e.facts.is_unknown || e.code == -RD_EPERMISSION;
 
     ANSWER_FOREACH (pid, json_object_get(answer, "pids")) {
-        note_unit(r, json_integer_value(pid));
+        record_unit(r, json_integer_value(pid));
     }
     if (!answer) {
-        note_missing(r, answers ? "the units of the applications" : "raftd's views and history",
+        record_missing(r, answers ? "the units of the applications" : "raftd's views and history",
                      e.message);
     }
     json_decref(answer);

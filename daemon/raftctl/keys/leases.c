@@ -83,7 +83,7 @@ static const char *id_of(const json_t *lease)
 
 void render_add_lease(const struct result *r, struct buf *out)
 {
-    lease_note_ttl(r->ctl, r->inv, r->answer);
+    lease_advise_of_raised_ttl(r->ctl, r->inv, r->answer);
     buf_printf(out, "%s\n", id_of(r->answer));
 }
 

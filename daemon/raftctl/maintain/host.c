@@ -48,11 +48,11 @@ static pid_t new_child(void)
     return fork();
 }
 
-static void note_process(pid_t pid, const char *program)
+static void record_process(pid_t pid, const char *program)
 {
     struct ctl_error e;
 
-    if (record_note_process(pid, program, &e)) {
+    if (record_store_process(pid, program, &e)) {
         ctl_warn("maintain", "undrain will not know that %s runs: %s", program, e.message);
     }
 }
@@ -62,7 +62,7 @@ static void note_process(pid_t pid, const char *program)
  * process. */
 [[noreturn]] static void become_program(char *const *argv, const sigset_t *mask)
 {
-    note_process(getpid(), argv[0]);
+    record_process(getpid(), argv[0]);
     interruption_catch(false);
     (void)pthread_sigmask(SIG_SETMASK, mask, NULL);
     (void)execvp(argv[0], argv);
@@ -153,7 +153,7 @@ int host_run(char *const *argv)
     }
     const int status = pid < 0 ? SUPERVISOR_FAILED : relay_until_end(&r, pid);
     while (r.number && (pid = next_orphan()) != 0) {
-        note_process(pid, argv[0]);
+        record_process(pid, argv[0]);
         (void)relay_until_end(&r, pid);
     }
     if (r.number && !interruption_signal()) {

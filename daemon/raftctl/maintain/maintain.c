@@ -234,7 +234,7 @@ static bool take_lead(struct run *r)
         .command = "transfer", .member_id = r->observed.drain.member, .grace_ms = grace_of(r)};
     struct ctl_error e;
 
-    record_note_rescue(true);
+    record_set_rescue(true);
     r->observed.failed_leader = r->observed.view.cluster.leader;
     ctl_note(r->ctl, "the application does not last on the leader, so this member "
                      "takes the leadership");
@@ -289,7 +289,7 @@ static void begin_work(struct run *r)
     if (!r->m.has_check) {
         observation_warn_without_check(&r->observed);
     }
-    record_note_rescue(false);
+    record_set_rescue(false);
     observation_warn_of_pauses(&r->observed);
     store_or_warn(r);
     client_close(&r->ctl->client); /* the work may restart raftd */
@@ -370,7 +370,7 @@ static int refuse(struct run *r)
         return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use %s",
                         buf_str(&r->reason), r->facts.lacks_peers ? "--few-voters" : "--force");
     }
-    record_note_rescue(true);
+    record_set_rescue(true);
     (void)ctl_fail(r->e, -RD_ETRANSFER_FAILED, "this member does not go: %s", buf_str(&r->reason));
     return fail(r, SUPERVISOR_FAILED);
 }
@@ -410,7 +410,7 @@ static int abandon(struct run *r)
 static int fail_lost(struct run *r)
 {
     (r->m.stays ? store_or_warn : forget)(r);
-    record_note_rescue(true);
+    record_set_rescue(true);
     r->reason.size = 0;
     (r->m.tries_exec ? observation_put_lost_exec : observation_put_lost)(&r->observed, &r->reason);
     (void)ctl_fail(
@@ -621,7 +621,7 @@ static void collect_facts(struct run *r)
 }
 
 /* Describes the first obstacle in `r->reason`. A retreat keeps the reason that caused it. */
-static void note_obstacle(struct run *r)
+static void describe_obstacle(struct run *r)
 {
     if (r->m.phase != MAINTENANCE_RETREATING) {
         r->reason.size = 0;
@@ -650,7 +650,7 @@ static int carry_out(struct run *r)
         const struct maintenance before = r->m;
 
         collect_facts(r);
-        note_obstacle(r);
+        describe_obstacle(r);
         const struct act *act = &acts[maintenance_next(&r->m, &r->facts)];
         if (act->end) {
             return act->end(r);

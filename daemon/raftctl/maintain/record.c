@@ -147,7 +147,7 @@ bool record_is_of_this_boot(const json_t *record)
     return !id || answer_is(record, "boot_id", id);
 }
 
-void record_note_rescue(bool is_so)
+void record_set_rescue(bool is_so)
 {
     const struct place_content content = {.bytes = &(struct buf){0},
                                           .permissions = {geteuid(), getegid(), 0600}};
@@ -185,7 +185,7 @@ static uint64_t start_of(pid_t pid)
     return at ? strtoull(at, NULL, 10) : 0;
 }
 
-int record_note_process(pid_t pid, const char *program, struct ctl_error *e)
+int record_store_process(pid_t pid, const char *program, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
     const struct place_content content = {.bytes = &text, .permissions = {geteuid(), getegid(), 0644}};
@@ -200,18 +200,18 @@ int record_note_process(pid_t pid, const char *program, struct ctl_error *e)
 
 int record_check_idle(struct ctl_error *e)
 {
-    json_t *note = json_load_file(path_of("process"), 0, NULL);
-    const pid_t pid = (pid_t)answer_number(note, "pid", 0);
-    const uint64_t start = answer_number(note, "start", 0);
+    json_t *process = json_load_file(path_of("process"), 0, NULL);
+    const pid_t pid = (pid_t)answer_number(process, "pid", 0);
+    const uint64_t start = answer_number(process, "start", 0);
     int code = 0;
 
-    if (start && record_is_of_this_boot(note) && start_of(pid) == start) {
+    if (start && record_is_of_this_boot(process) && start_of(pid) == start) {
         code =
             ctl_fail(e, -RD_ECONFLICT,
                      "the command of a maintenance still runs here: %s, process %d. Wait for its "
                      "end, or stop it with kill %d. Then repeat this command",
-                     answer_or_dash(note, "program"), pid, pid);
+                     answer_or_dash(process, "program"), pid, pid);
     }
-    json_decref(note);
+    json_decref(process);
     return code;
 }

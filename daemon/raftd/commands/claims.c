@@ -224,7 +224,7 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
     struct server *s = server;
 
     if (r->reason == LOCK_END_KILLED && commands_holds(s, admin_call_client(call))) {
-        node_note_kill(s->node);
+        node_record_kill(s->node);
         log_notice("raftd", "a program did not stop in time, and was killed",
                    LOG_I64("raftctl_pid", admin_call_credentials(call)->pid),
                    LOG_STR("do", "raise --grace of its raftctl exec"));
@@ -277,7 +277,7 @@ bool commands_holds(void *server, uint64_t client)
 /* Handles `note-wait`, which raises the problem that a job waits for its background processes. Any
  * user may send this request, and the problem is public, so only numbers from the client go into
  * its text. */
-static void run_note_wait(void *server, struct admin_call *call, struct admin_request *r)
+static void run_report_wait(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
     char detail[PEER_DETAIL_SIZE];
@@ -288,7 +288,7 @@ static void run_note_wait(void *server, struct admin_call *call, struct admin_re
                    (int)admin_call_credentials(call)->pid,
                    human_duration_text(r->run.elapsed_ms).text);
     node_set_finding(s->node, PROBLEM_JOB_WAITS, detail);
-    s->holders.job_waits_until = s->now + 3 * (mono_ms)ADMIN_NOTE_WAIT_MS;
+    s->holders.job_waits_until = s->now + 3 * (mono_ms)ADMIN_RECORD_WAIT_MS;
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }
 
@@ -419,7 +419,7 @@ const struct admin_command commands_claim_table[] = {
     {"is-leader", ADMIN_ASK, ADMIN_ONCE, NULL, commands_query, ANSWERED_BY(answer_is_leader)},
     {"hold", ADMIN_ASK, ADMIN_HOLDER, NULL, run_hold, ANSWERED_BY(answer_hold)},
     {"release", ADMIN_ASK, ADMIN_HOLDER, NULL, run_release, NULL},
-    {"note-wait", ADMIN_ASK, ADMIN_ONCE, NULL, run_note_wait, NULL},
+    {"note-wait", ADMIN_ASK, ADMIN_ONCE, NULL, run_report_wait, NULL},
     {"watch", ADMIN_ASK, ADMIN_WATCH, NULL, commands_query, ANSWERED_BY(answer_watch)},
     {0},
 };

@@ -78,7 +78,7 @@ void commands_audit_receive(struct server *s, raft_id from, const struct blob *r
 
 /* ---- Commands on this member ---- */
 
-static void note(struct server *s, const struct audit_record *record)
+static void add_record(struct server *s, const struct audit_record *record)
 {
     const struct audit_record *news = audit_log_record(&s->audit_records, *record);
 
@@ -133,7 +133,7 @@ void commands_audit_begin(struct server *s, struct slot *slot, const struct admi
     }
     slot->audit_id = o.id;
     slot->ordered_at = s->now;
-    note(s, &o);
+    add_record(s, &o);
 }
 
 void commands_audit_end(struct server *s, const struct slot *slot, int code)
@@ -142,7 +142,7 @@ void commands_audit_end(struct server *s, const struct slot *slot, int code)
 
     if (slot->audit_id && audit_log_find(&s->audit_records, o.id)) {
         set_end(&o, s->now - slot->ordered_at, code ? err_exit_ctl(code) : 0, code);
-        note(s, &o);
+        add_record(s, &o);
     }
 }
 
@@ -159,7 +159,7 @@ void commands_audit_call(struct server *s, const struct node_answer *a)
                        call->user ? call->user->name : "a client");
         set_end(&o, s->now - call->began, a->code ? err_exit_ctl(a->code) : 0, a->code);
         o.at_ms -= o.took_ms;
-        note(s, &o);
+        add_record(s, &o);
     }
 }
 
@@ -175,7 +175,7 @@ void commands_audit_swap(struct server *s, const struct node_swap *swap)
     (void)snprintf(o.arguments, sizeof o.arguments, "%.75s with %.75s",
                    node_label(s->node, swap->voter).text, node_label(s->node, swap->learner).text);
     set_end(&o, 0, 0, 0);
-    note(s, &o);
+    add_record(s, &o);
 }
 
 /* ---- `begin-order` and `end-order` ---- */
@@ -206,7 +206,7 @@ static void run_audit_request(void *server, struct admin_call *call, struct admi
         set_end(&o, elapsed_ms, (int)r->run.status, -(int)r->reason);
     }
     if (admin_call_may(call, ADMIN_CHANGE)) {
-        note(server, &o);
+        add_record(server, &o);
     }
     admin_answer(call, 0, 0, NULL, "{}", 2);
 }

@@ -143,7 +143,7 @@ static void finish_presence_check(struct server *s)
     f->presence.at = s->now + POLL_MS;
 }
 
-void server_files_note(struct server *s, const struct node_out *out)
+void server_files_check_refusal(struct server *s, const struct node_out *out)
 {
     if (out->snapshot.how == NODE_SNAPSHOT_REFUSED) {
         server_files_suspect(s, false);

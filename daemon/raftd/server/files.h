@@ -49,7 +49,7 @@ void server_files_turn(struct server *s);
  * a batch and node_persisted(). */
 void server_files_check_batch(struct server *s);
 /* Schedules a scrub if another member has refused a snapshot from this node. */
-void server_files_note(struct server *s, const struct node_out *out);
+void server_files_check_refusal(struct server *s, const struct node_out *out);
 mono_ms server_files_due(const struct server *s);
 /* Logs an error and exits the process, because a read from the disk hangs during a stop. */
 [[noreturn]] void server_end_without_read(const struct server *s);

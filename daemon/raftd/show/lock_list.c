@@ -83,11 +83,11 @@ static void put_units(struct jw *j, struct cursor units)
 static void put_differing(struct jw *j, const struct state *state, struct cursor name,
                           const struct lock_hosts *h)
 {
-    const struct note of_holder = notes_find(state, name, h->queue.first.lease);
+    const struct status_record of_holder = status_record_find(state, name, h->queue.first.lease);
 
     jw_array(j, "differing");
     for (uint32_t i = 0; i < h->differing_count; i++) {
-        const struct note own = notes_find(state, name, h->differing[i].lease);
+        const struct status_record own = status_record_find(state, name, h->differing[i].lease);
 
         jw_object(j, NULL);
         lock_changes_put_member(j, "member", h->differing[i].member);
@@ -149,7 +149,7 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     const struct cursor name = cursor_over(holder->key, line->name_size);
     const struct lock_record *record = lock_history_of(node_lock_history(v->node), holder);
     const struct lock_flags flags = lock_flags_of(node_state(v->node), name, holder->lease);
-    const struct note note = notes_find(node_state(v->node), name, holder->lease);
+    const struct status_record status_record = status_record_find(node_state(v->node), name, holder->lease);
 
     put_name(j, holder->key, line->name_size);
     jw_strn(j, "value", holder->value, lock_history_cut(holder));
@@ -158,7 +158,7 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     jw_u64(j, "waiting", line->length - 1);
     jw_flag(j, "value_cut", lock_history_cut(holder) < holder->value_size);
     lock_put_flags(j, v->node, &flags);
-    put_why(j, v, note.why, note.public_why);
+    put_why(j, v, status_record.why, status_record.public_why);
     lock_put_since(j, node_lock_history(v->node), holder);
     if (!changes && record && record->seen_ms) { /* the overview must be equal on all nodes */
         jw_u64(j, "seen_ms", record->seen_ms);

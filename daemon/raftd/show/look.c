@@ -17,7 +17,7 @@ static void put_reached(const struct report_limit *limits, uint32_t count, struc
 
 /* Sets or clears the finding that reports to the other members that this node has refused clients
  * at a limit. */
-static void note_limits(struct server *s, const struct report_status *status)
+static void report_reached_limits(struct server *s, const struct report_status *status)
 {
     struct buf detail = BUF_INIT;
 
@@ -35,7 +35,7 @@ void show_scan_turn(struct server *s)
         return;
     }
     show_status(s, true, &status);
-    note_limits(s, &status);
+    report_reached_limits(s, &status);
     s->problems.list = status.problems;
     s->problems.scan_at = s->now + max_u32(SCAN_INTERVAL_MS, s->problems.steps / SCAN_STEPS_PER_MS);
     show_past_turn(s);

@@ -13,7 +13,7 @@ static void put_application(const void *status, const struct table_column *colum
 /* Sets h->is_starting if the health may be bad only because this node has just started, and may add
  * a remark to `line`. For a node that has just joined, `fragile` counts too, because its vote may
  * end that state. */
-static void note_start(struct server *s, struct report_health *h, struct buf *line)
+static void flag_recent_start(struct server *s, struct report_health *h, struct buf *line)
 {
     h->is_starting = show_is_starting(s) &&
                      h->result.status >= (s->joined_at ? HEALTH_FRAGILE : HEALTH_DEGRADED);
@@ -57,7 +57,7 @@ void show_problems(struct server *s, const struct lock_scan *locks, bool shows_l
     memcpy(h->differences, result.differences, sizeof h->differences);
     out->application.view.has_report = !result.problems.is_partial;
     application_list_add_records(out, node_services(s->node), result.applications_down);
-    note_start(s, h, &line);
+    flag_recent_start(s, h, &line);
     (void)snprintf(h->summary, sizeof h->summary, "%s", buf_str(&line));
     buf_done(&line);
 }

@@ -276,7 +276,7 @@ struct search {
     struct address_scan *out;
 };
 
-static void note_subnet(struct address_scan *s, uint32_t index, uint8_t prefix)
+static void record_subnet(struct address_scan *s, uint32_t index, uint8_t prefix)
 {
     if (prefix > s->subnet_prefix) {
         s->subnet_on = index;
@@ -321,7 +321,7 @@ static int take_address(const struct nlmsghdr *m, void *arg)
         }
     } else if (seconds > LIFETIME_SECONDS_MAX && is_there) {
         if (cidr_contains(&c, s->wanted)) {
-            note_subnet(s->out, info->ifa_index, c.prefix);
+            record_subnet(s->out, info->ifa_index, c.prefix);
         }
         if (nearness(&c, s->wanted) > nearness(&s->out->own, s->wanted)) {
             s->out->own = c;

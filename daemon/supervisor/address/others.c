@@ -48,20 +48,20 @@ int others_open(struct addresses *all, struct ctl_error *e)
 
 /* ---- Rounds ---- */
 
-static void note_answer(void *addresses, const struct probe_answer *answer)
+static void record_reply(void *addresses, const struct probe_answer *answer)
 {
     struct addresses *all = addresses;
 
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         if (a->link.index == answer->index && cidr_is_same(&a->cidr, &answer->address)) {
-            hearing_note(&a->hearing, answer->reply, answer->from);
+            probe_round_add_reply(&a->hearing, answer->reply, answer->from);
         }
     }
 }
 
 static void forget_answers(struct addresses *all)
 {
-    probe_take(all->prober, note_answer, all);
+    probe_take(all->prober, record_reply, all);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         a->hearing = (struct hearing){0};
     }
@@ -94,7 +94,7 @@ static struct finding end_round(struct addresses *all)
 {
     struct finding worst = {HEARD_NO_HOST, NULL};
 
-    probe_take(all->prober, note_answer, all);
+    probe_take(all->prober, record_reply, all);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         a->hearing.has_own &= !a->lifetime.put_at;
         const enum heard heard = hearing_end_round(&a->hearing);

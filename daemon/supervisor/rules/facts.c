@@ -9,7 +9,7 @@ static bool is_up(const struct tenure *t)
 }
 
 /* Records why an instance that keeps its claim is not up. */
-static void note_trouble(const struct step *x)
+static void record_failure_cause(const struct step *x)
 {
     const struct trouble *trouble = &x->in->trouble;
     struct instance_facts *f = &x->s->facts;
@@ -45,7 +45,7 @@ static enum cause_code code_of_end(const struct step *x)
 
 /* Records why the run ends. Only the first reason is kept. If the program has ended by itself, its
  * status is known only when all its processes are gone. */
-static void note_end(const struct step *x)
+static void record_end_cause(const struct step *x)
 {
     const struct trouble *trouble = &x->in->trouble;
     struct instance_facts *f = &x->s->facts;
@@ -68,11 +68,11 @@ void facts_follow(const struct step *x)
         return;
     }
     if (x->s->phase >= PHASE_STOPPING) {
-        note_end(x);
+        record_end_cause(x);
     } else if (is_up(x->t)) {
         x->s->facts = (struct instance_facts){0};
     } else if (x->in->trouble.cause) {
-        note_trouble(x);
+        record_failure_cause(x);
     }
 }
 

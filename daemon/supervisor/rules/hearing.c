@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-void hearing_note(struct hearing *h, enum probe_reply reply, struct mac from)
+void probe_round_add_reply(struct hearing *h, enum probe_reply reply, struct mac from)
 {
     if (reply == PROBE_REPLY_OWN) {
         h->has_own = true;

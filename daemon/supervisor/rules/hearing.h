@@ -40,7 +40,7 @@ struct hearing {        /* the state of probing one address; starts as all zeros
     bool has_own, has_proof, has_second;
 };
 
-void hearing_note(struct hearing *h, enum probe_reply reply, struct mac from);
+void probe_round_add_reply(struct hearing *h, enum probe_reply reply, struct mac from);
 enum heard hearing_end_round(struct hearing *h);
 
 #endif

@@ -134,7 +134,7 @@ static mono_ms next_note_at(const struct step *x)
 
 /* Handles the answer to `note-lock`, and schedules the next request. A refusal is ignored, because
  * the status record is only informational. */
-static enum deadline_decision take_note(const struct step *x)
+static enum deadline_decision handle_status_record(const struct step *x)
 {
     if (!x->in->trouble.code) {
         standing_record_drain_and_pause(x);
@@ -289,7 +289,7 @@ static bool take(const struct step *x, enum deadline_decision *out)
     static enum deadline_decision (*const takers[])(const struct step *) = {
         [QUERY_ADD_LEASE] = take_lease, [QUERY_ENTER_LOCK] = take_entry,
         [QUERY_HOLD_LOCK] = take_claim, [QUERY_WATCH_HOLDER] = take_news,
-        [QUERY_NOTE_LOCK] = take_note,  [QUERY_MOVE_LOCK] = take_move,
+        [QUERY_NOTE_LOCK] = handle_status_record,  [QUERY_MOVE_LOCK] = take_move,
         [QUERY_SET_VALUE] = take_value};
     const enum query_type to = x->in->answer.to;
     const struct trouble *refusal = &x->in->trouble;

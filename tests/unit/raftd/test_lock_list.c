@@ -91,8 +91,8 @@ static void put_note(const char *name, uint64_t lease, uint32_t flags, const cha
         apply((struct state_op){.type = STATE_OP_GRANT, .lease = lease, .ttl_s = 9});
     }
     state_txn_init(&txn);
-    notes_put(s,
-              &(struct note){.lease = lease,
+    status_record_put(s,
+              &(struct status_record){.lease = lease,
                              .flags = flags,
                              .member = (uint32_t)lease,
                              .public_why = cursor_over(why, strcspn(why, ",")),
@@ -301,8 +301,8 @@ static void test_locks_in_trouble_are_among_the_first_100(void **state)
 static void test_only_a_service_is_abandoned_by_hosts_that_are_out(void **state)
 {
     (void)state;
-    put_note("a", 1, NOTE_OUTSIDE | NOTE_DRAINED, "", "");
-    put_note("b", 2, NOTE_OUTSIDE | NOTE_SERVICE, "exit status 1, \"secret\"", "");
+    put_note("a", 1, CANDIDATE_OUTSIDE | CANDIDATE_DRAINED, "", "");
+    put_note("b", 2, CANDIDATE_OUTSIDE | CANDIDATE_SERVICE, "exit status 1, \"secret\"", "");
     assert_non_null(strstr(
         lock_list(LOCK_LIST_LOCKS),
         "'free_locks':[{'name':'b','since_ms':null,'cause':null,'previous':null,'abandoned':true,'"
@@ -317,12 +317,12 @@ static void test_only_a_service_is_abandoned_by_hosts_that_are_out(void **state)
 static void test_the_units_are_those_of_the_holder_or_else_of_any_host(void **state)
 {
     (void)state;
-    put_note("a", 1, NOTE_OUTSIDE, "", "");
-    put_note("a", 2, NOTE_OUTSIDE, "", " a.mount  b.service");
+    put_note("a", 1, CANDIDATE_OUTSIDE, "", "");
+    put_note("a", 2, CANDIDATE_OUTSIDE, "", " a.mount  b.service");
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'units':['a.mount','b.service']"));
     put("a/", 3, "v");
     assert_null(strstr(lock_list(LOCK_LIST_LOCKS), "units"));
-    put_note("a", 3, NOTE_STOPPING, "it has failed", "c.service");
+    put_note("a", 3, CANDIDATE_STOPPING, "it has failed", "c.service");
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'units':['c.service']"));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'stopping':true,'why':'it has failed'"));
     assert_null(strstr(lock_list(LOCK_LIST_NOTHING), "units"));
@@ -335,14 +335,14 @@ static void test_many_notes(void **state)
 
     (void)state;
     put("zzz/", 1, "v");
-    put_note("zzz", 1, NOTE_STUCK, "busy", "");
+    put_note("zzz", 1, CANDIDATE_STUCK, "busy", "");
     for (unsigned i = 0; i < 2 * LOCK_LIST_ROWS_MAX; i++) {
         (void)snprintf(name, sizeof name, "held%u/", i);
         put(name, 1, "v");
     }
     for (unsigned lease = 2; lease <= count; lease++) {
         (void)snprintf(name, sizeof name, "%u", lease % 2 * lease);
-        put_note(name, lease, NOTE_OUTSIDE | NOTE_SERVICE, "no carrier", "");
+        put_note(name, lease, CANDIDATE_OUTSIDE | CANDIDATE_SERVICE, "no carrier", "");
     }
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'stuck':true,'why':'busy'"));
     assert_non_null(strstr(lock_list(LOCK_LIST_LOCKS), "'abandoned':true"));

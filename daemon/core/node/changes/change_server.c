@@ -142,8 +142,8 @@ static bool hand_over_first(struct node *n, struct node_task *t)
 /* Appends a no-op that renews no lease, so that it has no effect in any release. */
 raft_index change_server_begin_trial(struct node *n)
 {
-    static const uint8_t note = STOPWATCH_RENEWED;
-    struct blob *data = blob_copy(&note, 1);
+    static const uint8_t kind = STOPWATCH_RENEWED;
+    struct blob *data = blob_copy(&kind, 1);
 
     core_step(n, &(struct raft_event){.type = RAFT_EV_PROPOSE,
                                       .propose = {.data = data, .is_noop = true}});
@@ -430,7 +430,7 @@ static bool add_invitation(struct node *n, struct node_task *t)
     }
     memcpy(c.address, t->change.address, sizeof c.address);
     bool goes_on = propose(n, t, &c);
-    names_note_change(n, &t->change); /* before the entry leaves: a successor needs the name */
+    names_record_invitation(n, &t->change); /* before the entry leaves: a successor needs the name */
     return goes_on;
 }
 
@@ -461,7 +461,7 @@ static bool turn_add(struct node *n, struct node_task *t)
         return task_refuse(n, t, code, "%s", why);
     }
     if (member) {
-        names_note_change(n, &t->change);
+        names_record_invitation(n, &t->change);
         return add_member(n, t, member);
     }
     return t->change.kind == PEER_CHANGE_INVITE ? add_invitation(n, t) : add_dial(n, t);
@@ -539,7 +539,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
     if (t->change.id == n->config.raft.id &&
         !transfer_is_waiting(view.phase)) { /* the target leads already, and stays */
         if (!t->change.no_pin) {
-            applications_note_named(n, view.term);
+            applications_record_named(n, view.term);
         }
         reply = handed_to(n, n->config.raft.id, view.term);
         return task_finish(n, t, &reply);

@@ -166,7 +166,7 @@ static raft_id successor(const struct node *n, const struct raft_view *view)
 
 /* Ends this node's handover successfully, because the successor is already handing over in turn. A
  * leader does that only after its first commit, which this node may never see. */
-void handover_note_next(struct node *n, raft_id leader, raft_term term)
+void handover_on_next_handover(struct node *n, raft_id leader, raft_term term)
 {
     if (n->handover.current.phase == NODE_HANDOVER_GIVEN && leader && leader != n->config.raft.id &&
         term > n->handover.current.term) {
@@ -326,7 +326,7 @@ void handover_retire_turn(struct node *n)
 
 /* Records whether the programs were asked to stop, and whether one still runs when the wait is
  * over. Such a program loses its claim and is killed. */
-static void note_programs(struct node *n, bool is_wait_over)
+static void record_program_stops(struct node *n, bool is_wait_over)
 {
     struct node_handover *h = &n->handover.current;
 
@@ -334,7 +334,7 @@ static void note_programs(struct node *n, bool is_wait_over)
     h->has_killed |= is_wait_over && h->has_asked_programs && n->applications.grace_ms;
 }
 
-void node_note_kill(struct node *n)
+void node_record_kill(struct node *n)
 {
     n->handover.current.has_killed = true;
 }
@@ -344,7 +344,7 @@ void handover_turn(struct node *n)
     if (n->handover.current.phase == NODE_HANDOVER_UNDER_WAY) {
         handover_notice(n); /* the target may have declined */
         bool begins = view_of(n).phase >= TRANSFER_HOLD && n->handover.current.held_since == 0;
-        note_programs(n, begins);
+        record_program_stops(n, begins);
         n->handover.current.held_since = begins ? n->now : n->handover.current.held_since;
     } else if (n->handover.current.phase == NODE_HANDOVER_GIVEN) {
         turn_given(n);

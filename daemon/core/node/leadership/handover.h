@@ -68,7 +68,7 @@ bool handover_may_begin(const struct node *n);
 bool handover_delays(const struct node *n, const struct raft_change *c, mono_ms at_most_until);
 /* Records that `leader`, which leads `term`, is itself handing over. `leader` is 0 if it is
  * unknown. */
-void handover_note_next(struct node *n, raft_id leader, raft_term term);
+void handover_on_next_handover(struct node *n, raft_id leader, raft_term term);
 /* Starts tracking a handover that the Raft core may have begun by itself. */
 void handover_notice(struct node *n);
 /* Handles the end of the Raft core's part of a handover. `code` is 0, or the error that `why`

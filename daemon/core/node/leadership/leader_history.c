@@ -190,7 +190,7 @@ static enum leader_history_cause why_lost(const struct leader_history *c,
 
 /* Records that the leader is gone. If a successor appears within an election timeout, the history
  * gets one change instead of two. */
-static void note_loss(struct leader_history *c, const struct leader_history_facts *f)
+static void record_loss(struct leader_history *c, const struct leader_history_facts *f)
 {
     enum leader_history_cause cause = why_lost(c, f);
 
@@ -203,7 +203,7 @@ static void note_loss(struct leader_history *c, const struct leader_history_fact
 }
 
 /* Records that this node reaches no majority, after it has had the time to connect. */
-static void note_quorum(struct leader_history *c, const struct leader_history_facts *f)
+static void record_quorum(struct leader_history *c, const struct leader_history_facts *f)
 {
     bool had_time = c->led_at || f->now >= c->changed_at + LINK_TIMEOUTS * (mono_ms)f->timeout_ms;
 
@@ -220,7 +220,7 @@ static bool was_paused(const struct leader_history *c, const struct leader_histo
 }
 
 /* Records the start of this process, or a pause of it. */
-static void note_absence(struct leader_history *c, const struct leader_history_facts *f)
+static void record_absence(struct leader_history *c, const struct leader_history_facts *f)
 {
     if (c->seen_at == 0) {
         bool is_clean = c->count == 0 || newest(c)->cause == LEADER_HISTORY_STOPPED;
@@ -295,7 +295,7 @@ raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft
 }
 
 /* Records a new leader, or that its predecessor has disconnected after the handover. */
-static void note_leader(struct leader_history *c, const struct leader_history_facts *f)
+static void record_leader(struct leader_history *c, const struct leader_history_facts *f)
 {
     if (f->leader != newest(c)->leader || f->term != c->term) {
         const enum leader_history_cause cause = why_leads(c, f);
@@ -322,29 +322,29 @@ static void note_leader(struct leader_history *c, const struct leader_history_fa
 /* ---- The turn ---- */
 
 /* Records what has changed about the leader in this turn. */
-static void note_leadership(struct leader_history *c, const struct leader_history_facts *f)
+static void record_leadership(struct leader_history *c, const struct leader_history_facts *f)
 {
     if (newest(c)->leader && f->leader != c->leader) {
         if (was_offered(c, f) && c->offered != c->term) {
             c->offered = c->term;
             c->led_at = f->now; /* it led until its offer, not only until its last heartbeat */
         }
-        note_loss(c, f);
+        record_loss(c, f);
     }
     if (f->leader) {
-        note_leader(c, f);
+        record_leader(c, f);
     } else {
-        note_quorum(c, f);
+        record_quorum(c, f);
     }
 }
 
-void leader_history_note(struct leader_history *c, const struct leader_history_facts *f)
+void leader_history_record(struct leader_history *c, const struct leader_history_facts *f)
 {
-    note_absence(c, f);
+    record_absence(c, f);
     if (f->is_removed) {
         push_once(c, f, LEADER_HISTORY_REMOVED);
     } else {
-        note_leadership(c, f);
+        record_leadership(c, f);
     }
     c->seen_at = f->now;
 }

@@ -102,7 +102,7 @@ struct leader_history {
 /* Returns the node whose link and disk the caller has to describe in the next struct
  * leader_history_facts, given the time and leader of those facts. */
 raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft_id leader);
-void leader_history_note(struct leader_history *c,
+void leader_history_record(struct leader_history *c,
                          /* Records any change of leadership that the facts show. Call it after each
                           * turn. */
                          const struct leader_history_facts *f);

@@ -257,7 +257,7 @@ static void put_renewals(const struct node *n, struct buf *out)
     }
 }
 
-static void propose_note(struct node *n, const struct buf *payload)
+static void propose_noop(struct node *n, const struct buf *payload)
 {
     struct blob *data = blob_copy(payload->data, payload->size);
 
@@ -288,7 +288,7 @@ static void log_renewals(struct node *n)
         payload->size = 0;
         buf_put_u8(payload, STOPWATCH_GIVEN_UP);
     }
-    propose_note(n, payload);
+    propose_noop(n, payload);
 }
 
 /* Returns true if the stopwatches should be logged again. The intervals grow with the age of the
@@ -317,7 +317,7 @@ static void log_readings(struct node *n)
     payload->size = 0;
     l->unread = stopwatches_put_readings(n, l->unread, payload);
     if (payload->size > 0 && proposals_have_room(n, payload->size)) {
-        propose_note(n, payload);
+        propose_noop(n, payload);
     }
     if (l->unread == 0) {
         l->read_at = lease_clock(n);

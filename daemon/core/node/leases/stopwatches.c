@@ -153,18 +153,18 @@ static void take_words(struct node *n, raft_index index, struct cursor ids)
     }
 }
 
-static uint8_t note_of(const struct raft_entry *e)
+static uint8_t noop_kind(const struct raft_entry *e)
 {
     return e->data && e->data->size > 0 ? e->data->data[0] : 0;
 }
 
 void stopwatches_on_noop(struct node *n, const struct raft_entry *e)
 {
-    uint8_t note = note_of(e);
+    uint8_t kind = noop_kind(e);
 
-    if (note == STOPWATCH_START) {
+    if (kind == STOPWATCH_START) {
         start_all(n, e->index);
-    } else if (note == STOPWATCH_RENEWED) {
+    } else if (kind == STOPWATCH_RENEWED) {
         take_words(n, e->index, cursor_over(e->data->data + 1, e->data->size - 1));
     } else {
         stopwatches_clear(n);
@@ -175,7 +175,7 @@ void stopwatches_restore(struct node *n, const struct raft_entry *e)
 {
     struct stopwatches *w = &n->stopwatches;
 
-    if (e->type == RAFT_ENTRY_NOOP && note_of(e) != STOPWATCH_START) {
+    if (e->type == RAFT_ENTRY_NOOP && noop_kind(e) != STOPWATCH_START) {
         w->restored =
             mem_grow(w->restored, w->restored_count, &w->restored_capacity, sizeof *w->restored);
         w->restored[w->restored_count++] = (struct raft_entry){

@@ -24,7 +24,7 @@
 
 struct node;
 
-enum stopwatch_note { /* the first byte of a no-op's payload; it is stored */
+enum stopwatch_noop_kind { /* the first byte of a no-op's payload; it is stored */
                       STOPWATCH_START = 1,
                       STOPWATCH_RENEWED = 2, /* the ids follow, each as u64 */
                       STOPWATCH_GIVEN_UP = 3,

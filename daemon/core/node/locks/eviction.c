@@ -43,7 +43,7 @@ void eviction_after_loss(struct state *s, uint64_t revision, struct state_rows *
     }
     permit_drop(s, rows);
     if (state_level(s) > 1) {
-        own_note_loss(s, revision, rows);
+        internal_record_loss(s, revision, rows);
     }
     state_skip_revisions(s, revision - state_revision(s), rows);
 }

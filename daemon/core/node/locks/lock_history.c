@@ -319,8 +319,8 @@ static void take_holder(struct lock_record *r, const struct event *e, const stru
     r->member = marks.member;
     r->says_why = marks.yields;
     r->is_service =
-        lease && notes_find(e->state, cursor_over(r->name, r->name_size), holder->lease).flags &
-                     NOTE_SERVICE;
+        lease && status_record_find(e->state, cursor_over(r->name, r->name_size), holder->lease).flags &
+                     CANDIDATE_SERVICE;
 }
 
 static bool is_run_once(const struct state *state, const struct lock_record *r)
@@ -357,7 +357,7 @@ static void retract_holder(struct lock_change *begin, struct lock_change *end)
                                   .cause = begin->cause};
 }
 
-static void note_change(struct lock_record *r, const struct event *e, const struct state_kv *holder)
+static void record_change(struct lock_record *r, const struct event *e, const struct state_kv *holder)
 {
     struct lock_change change = {.at_ms = e->at_ms,
                                  .fence = holder->create_revision,
@@ -426,7 +426,7 @@ static void review(struct lock_history *h, const struct event *e, const uint8_t 
     bool had_log = r->log != NULL;
 
     if (!has_holder(r, &line.first)) {
-        note_change(r, e, &line.first);
+        record_change(r, e, &line.first);
     } else if (r->had_waiter || line.length < 2) {
         return;
     } else if (!had_log) {

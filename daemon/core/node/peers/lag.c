@@ -8,7 +8,7 @@ const char node_behind_text[] =
 const char node_cut_off_text[] = "this node hears the leader, but cannot connect to it: check the "
                                  "firewall there, and ask another member";
 
-void lag_note(struct node *n, const struct raft_msg *m)
+void lag_record(struct node *n, const struct raft_msg *m)
 {
     struct lag *l = &n->lag;
 

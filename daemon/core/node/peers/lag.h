@@ -28,7 +28,7 @@ struct lag {
 
 /* Records the leader's position from its message `m`. Call it after the core has handled the
  * message. */
-void lag_note(struct node *n, const struct raft_msg *m);
+void lag_record(struct node *n, const struct raft_msg *m);
 void lag_turn(struct node *n);
 
 #endif

@@ -34,7 +34,7 @@ static struct lost_member *row_for(struct lost *l, raft_id id)
     return oldest;
 }
 
-bool lost_note_call(struct node *n, raft_id id, const struct peer_refusal *ours)
+bool lost_record_dial(struct node *n, raft_id id, const struct peer_refusal *ours)
 {
     struct lost_member *row = row_for(&n->lost, id);
     const mono_ms timeouts = ours->is_lost ? LOST_TIMEOUTS : REMOVED_TIMEOUTS;

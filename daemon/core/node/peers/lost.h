@@ -27,7 +27,7 @@ struct lost {
 bool lost_by_recovery(const struct node *n, const struct raft_tombstone *gone);
 /* Records that this node has refused a removed member. Returns true if that member must have a
  * leader, and so belongs to a second cluster. */
-bool lost_note_call(struct node *n, raft_id id, const struct peer_refusal *ours);
+bool lost_record_dial(struct node *n, raft_id id, const struct peer_refusal *ours);
 /* Publishes, as a finding, which lost members run without a leader. */
 void lost_turn(struct node *n);
 

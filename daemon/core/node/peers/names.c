@@ -212,7 +212,7 @@ void names_turn(struct node *n)
     }
 }
 
-void names_note_change(struct node *n, const struct peer_change *change)
+void names_record_invitation(struct node *n, const struct peer_change *change)
 {
     const struct raft_member *member = membership_find(raft_membership(n->raft), change->id);
 

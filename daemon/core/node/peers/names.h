@@ -41,7 +41,7 @@ void names_turn(struct node *n);
 void names_reason_text(struct node *n, const struct raft_reason *reason, char *text, size_t size);
 /* Records the name from an invitation `change`, once that invitation is in the membership. A name
  * that is already known stays. */
-void names_note_change(struct node *n, const struct peer_change *change);
+void names_record_invitation(struct node *n, const struct peer_change *change);
 /* On the leader, checks that an invitation's name is free. Returns 0 (also for other changes),
  * -RD_ENOT_READY if that is not known yet, or -RD_EALREADY_MEMBER with the reason in `why`. */
 int names_check_change(const struct node *n, const struct peer_change *change,

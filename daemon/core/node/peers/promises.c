@@ -56,7 +56,7 @@ static raft_term acknowledged_term(const struct node *n, const struct raft_view 
                : 0;
 }
 
-void promises_note(struct node *n, const struct raft_msg *m)
+void promises_record(struct node *n, const struct raft_msg *m)
 {
     struct node_peer *peer = known_find(n, m->from);
     raft_index index = durable_index(m);

@@ -18,7 +18,7 @@ struct promises {
 bool promises_is_late(const struct node *n, raft_id from, const struct peer_msg *msg);
 /* Remembers the term, vote or entries that the sender promises with `m`. Call it before the message
  * takes effect. */
-void promises_note(struct node *n, const struct raft_msg *m);
+void promises_record(struct node *n, const struct raft_msg *m);
 /* Handles a new process of a peer. Its promises are forgotten if it has a new data directory.
  * Otherwise our next hello reminds it of them. */
 void promises_meet(struct node *n, struct node_peer *peer, const struct peer_hello *hello);

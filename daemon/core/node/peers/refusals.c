@@ -37,7 +37,7 @@ static bool has_other_live_leader(const struct node *n, raft_id refuser)
            n->now < view.leader_contact + n->config.raft.election_timeout_ms;
 }
 
-mono_ms refusals_note_proof(struct node *n, const struct peer_refusal *refusal)
+mono_ms refusals_record_removal_proof(struct node *n, const struct peer_refusal *refusal)
 {
     struct refusals *r = &n->refusals;
 
@@ -161,7 +161,7 @@ static void forget_dials(struct node *n, raft_id peer)
     r->dials_count = kept;
 }
 
-void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why,
+void refusals_record_failed_dial(struct node *n, raft_id peer, int code, const char *why,
                                bool is_mute)
 {
     struct refusals *r = &n->refusals;
@@ -235,7 +235,7 @@ enum { GRACE_MS = 3000 };
 
 /* Records the conflict. Of several nodes, the lowest id stays named while the conflict continues,
  * so that the report does not change. */
-void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer)
+void refusals_record_conflict(const struct node *n, struct conflict *c, raft_id peer)
 {
     if (peer > c->peer && n->now + GRACE_MS < c->until) {
         return;

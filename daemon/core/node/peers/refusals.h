@@ -52,14 +52,14 @@ struct refusals {
 
 void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refusal);
 /* Remembers why a connection to a member has failed. `why` is copied. */
-void refusals_note_failed_dial(struct node *n, raft_id peer, int code, const char *why,
+void refusals_record_failed_dial(struct node *n, raft_id peer, int code, const char *why,
                                bool is_mute);
 /* Returns the last failed dial to the member (borrowed), or NULL if none has failed since its last
  * hello. */
 const struct failed_dial *refusals_failed_dial(const struct node *n, raft_id peer);
 /* Records a refusal that proves this node's removal, and returns the time of the first of the
  * consecutive proofs. Returns 0 if this refusal proves nothing. */
-mono_ms refusals_note_proof(struct node *n, const struct peer_refusal *refusal);
+mono_ms refusals_record_removal_proof(struct node *n, const struct peer_refusal *refusal);
 /* Returns true if the peer's last refusal says that `recover` has removed this node. */
 bool refusals_is_lost_to(const struct node *n, raft_id peer);
 /* Records this node's removal and returns true, if the refusal proves it and no leader says
@@ -79,7 +79,7 @@ raft_id refusals_witness(const struct node *n);
 bool refusals_reason(const struct node *n, const char *before, char *text, size_t size);
 /* Records that a dial has shown `peer` to be in another cluster. The conflict expires when the
  * dials stop. */
-void refusals_note_conflict(const struct node *n, struct conflict *c, raft_id peer);
+void refusals_record_conflict(const struct node *n, struct conflict *c, raft_id peer);
 /* Returns the host from which a member of another cluster has just dialed, or NULL. */
 const char *refusals_caller(const struct node *n, mono_ms now);
 /* Returns the node of a second cluster with which this node has recently had contact, or 0. */

@@ -6,7 +6,7 @@
 
 #define ADVICE "raise raft.election_timeout (%" PRIu32 " ms)"
 
-void slowness_note(struct node *n, const struct raft_msg *m)
+void slowness_record_reply(struct node *n, const struct raft_msg *m)
 {
     struct node_peer *peer = known_find(n, m->from);
     bool is_answer = m->type == RAFT_MSG_APPEND_REPLY || m->type == RAFT_MSG_PRE_VOTE_REPLY ||

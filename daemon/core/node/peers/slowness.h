@@ -19,7 +19,7 @@ struct slowness { /* the round-trip times of one peer */
 
 enum { SLOWNESS_TEXT_SIZE = 160 };
 
-void slowness_note(struct node *n, const struct raft_msg *m);
+void slowness_record_reply(struct node *n, const struct raft_msg *m);
 /* If slow answers (or, for the second function, slow votes) are the cause, writes that and the
  * advice into `text`, and returns true. Otherwise writes nothing and returns false. */
 bool slowness_of_answers(const struct node *n, mono_ms now, char *text, size_t size);

@@ -322,7 +322,7 @@ static void report(const struct turn *x, const struct unit_health_status *v, boo
     struct unit_hold_state *h = &x->a->hold;
 
     if (v->news == LIFE_WAS_STOPPED) {
-        installation_note_stop(&x->a->installation);
+        installation_record_stop(&x->a->installation);
     }
     if (v->news > LIFE_AILS) {
         struct unit_report *failed = FAIL(x, "%s", v->why);

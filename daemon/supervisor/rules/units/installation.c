@@ -24,7 +24,7 @@ void installation_follow(struct installation *i, const struct installation_sight
 /* Records that a unit has stopped during an installation of other or unknown packages, which then
  * has to be waited for. If a package of the units explains the stop, the other packages need not be
  * waited for. */
-void installation_note_stop(struct installation *i)
+void installation_record_stop(struct installation *i)
 {
     i->has_stopped |= is_of_any_package(i->sight.kind);
 }

@@ -35,7 +35,7 @@ struct installation {
 
 void installation_follow(struct installation *i, const struct installation_sight *sight,
                          mono_ms now);
-void installation_note_stop(struct installation *i); /* a unit has stopped unexpectedly */
+void installation_record_stop(struct installation *i); /* a unit has stopped unexpectedly */
 bool installation_forbids(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE]);
 
 #endif

@@ -30,13 +30,13 @@ static void enter(uint64_t lease, raft_id member, bool yields, bool is_unfit)
 
 static void note(uint64_t lease, uint32_t flags)
 {
-    const struct note n = {
+    const struct status_record n = {
         .lease = lease, .flags = flags, .member = 1, .name = cursor_over("a", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
     state_txn_init(&txn);
-    notes_put(state_at(desk.rig, desk.id), &n, &memory, &txn);
+    status_record_put(state_at(desk.rig, desk.id), &n, &memory, &txn);
     apply(state_txn_blob(&txn));
     buf_done(&memory);
 }
@@ -101,7 +101,7 @@ static void a_failed_check_counts_when_it_has_passed_on_a_standby(void **state)
     open_lock(state, true, false);
     note(STANDBY, CANDIDATE_UNCONFIRMED);
     assert_int_equal(view().standbys, 1);
-    note(HOLDER, NOTE_PROVEN);
+    note(HOLDER, CANDIDATE_PROVEN);
     assert_no_standby(STANDBY_FAILS_CHECK, "unfit", "fails its check");
 }
 
@@ -178,11 +178,11 @@ static void a_preferred_host_is_named_only_if_it_will_get_the_lock(void **state)
     static const struct {
         uint32_t of_holder, of_standby, named;
     } cases[] = {
-        {NOTE_SERVICE, NOTE_SERVICE, 0},
-        {NOTE_PREFERRED, NOTE_PREFERRED, 0},
-        {NOTE_SERVICE, NOTE_PREFERRED | CANDIDATE_UNCONFIRMED, 0},
-        {NOTE_SERVICE, NOTE_PREFERRED | NOTE_TRIED, 0},
-        {NOTE_SERVICE, NOTE_PREFERRED, MEMBER},
+        {CANDIDATE_SERVICE, CANDIDATE_SERVICE, 0},
+        {CANDIDATE_PREFERRED, CANDIDATE_PREFERRED, 0},
+        {CANDIDATE_SERVICE, CANDIDATE_PREFERRED | CANDIDATE_UNCONFIRMED, 0},
+        {CANDIDATE_SERVICE, CANDIDATE_PREFERRED | CANDIDATE_TRIED, 0},
+        {CANDIDATE_SERVICE, CANDIDATE_PREFERRED, MEMBER},
     };
 
     open_lock(state, true, false);
@@ -198,7 +198,7 @@ static void a_preferred_host_is_named_only_if_it_will_get_the_lock(void **state)
 static void a_preferred_host_that_is_unfit_is_not_named(void **state)
 {
     open_lock(state, true, true);
-    note(STANDBY, NOTE_PREFERRED);
+    note(STANDBY, CANDIDATE_PREFERRED);
     assert_int_equal(view().preferred, 0);
 }
 

@@ -156,7 +156,7 @@ static void an_outdated_lease_stays(void **state)
     open_desk(state);
     grant_by(&first);
     for (raft_id id = 1; id <= 3; id++) {
-        own_note_loss(desk.rig->nodes[id]->state, state_revision(state_now()), NULL);
+        internal_record_loss(desk.rig->nodes[id]->state, state_revision(state_now()), NULL);
     }
     end(&first);
     assert_non_null(state_lease(state_now(), LEASE));

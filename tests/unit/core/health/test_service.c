@@ -40,7 +40,7 @@ static void pass_check(uint64_t duration_ms)
 
 static void end(enum service_ending how)
 {
-    service_note_end(status, &(struct service_end){.how = how, .member = 1}, now);
+    service_record_end(status, &(struct service_end){.how = how, .member = 1}, now);
 }
 
 static void start_in(uint64_t startup_ms)
@@ -64,7 +64,7 @@ static void a_failure_counts_however_late_it_is_reported(void **)
 {
     start_in(SECOND);
     begin(SERVICE_PHASE_STARTS, 8 * SECOND);
-    service_note_end(status, &(struct service_end){.age_ms = 8 * SECOND}, now);
+    service_record_end(status, &(struct service_end){.age_ms = 8 * SECOND}, now);
     assert_critical_after(2 * SECOND);
 }
 
@@ -73,7 +73,7 @@ static void an_end_is_counted_once(void **)
     start_in(SECOND);
     begin(SERVICE_PHASE_STARTS, 0);
     for (uint64_t age_ms = 50; age_ms < 5 * SECOND; age_ms += POLL_MS) {
-        service_note_end(status, &(struct service_end){.age_ms = age_ms - age_ms % 100 / 2}, now);
+        service_record_end(status, &(struct service_end){.age_ms = age_ms - age_ms % 100 / 2}, now);
         run(POLL_MS);
     }
     assert_int_equal(status->failures, 1);
@@ -82,7 +82,7 @@ static void an_end_is_counted_once(void **)
 static void a_failure_before_the_present_run_is_over(void **)
 {
     start_in(SECOND);
-    service_note_end(status, &(struct service_end){.age_ms = 2 * MINUTE}, now);
+    service_record_end(status, &(struct service_end){.age_ms = 2 * MINUTE}, now);
     assert_int_equal(status->state, SERVICE_UP);
 }
 
@@ -91,7 +91,7 @@ static void a_slower_clock_does_not_revive_a_failure(void **)
     start_in(SECOND);
     end(SERVICE_END_FAILED);
     begin(SERVICE_PHASE_RUNS, 5 * MINUTE);
-    service_note_end(status, &(struct service_end){.age_ms = 5 * MINUTE - SECOND}, now);
+    service_record_end(status, &(struct service_end){.age_ms = 5 * MINUTE - SECOND}, now);
     assert_int_equal(status->state, SERVICE_UP);
 }
 
@@ -114,7 +114,7 @@ static void a_restart_in_place_has_the_whole_allowance(void **)
 static void an_own_move_has_10_s_or_twice_the_start_up_time(void **)
 {
     start_in(SECOND);
-    service_note_own_move(status, now);
+    service_record_own_move(status, now);
     begin(SERVICE_PHASE_STARTS, 0);
     assert_critical_after(10 * SECOND);
 
@@ -136,7 +136,7 @@ static void a_late_first_start_keeps_its_allowance_in_a_new_cluster(void **)
         run(MINUTE);
         assert_true(service_is_down(status, now));
         begin(SERVICE_PHASE_STARTS, SECOND);
-        service_note_own_move(status, now);
+        service_record_own_move(status, now);
         run(30 * SECOND);
         assert_int_equal(service_is_down(status, now), !is_new);
     }
@@ -181,7 +181,7 @@ static void a_stop_of_one_host_after_the_other_is_no_restart_loop(void **)
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
         start_in(SECOND);
         for (uint32_t id = 1; id <= 5; id++) {
-            service_note_end(status, &(struct service_end){endings[i], id, .hosts = 5}, now);
+            service_record_end(status, &(struct service_end){endings[i], id, .hosts = 5}, now);
             begin(SERVICE_PHASE_STARTS, POLL_MS);
         }
         begin(SERVICE_PHASE_GONE, 6 * SECOND);

@@ -194,7 +194,7 @@ static void a_contestant_that_asks_for_the_move_need_not_confirm(void **state)
 static uint64_t hold_consulting(uint64_t lease, uint64_t confirms)
 {
     const struct admin_request hold = {
-        .lease = lease, .yields = true, .note_flags = NOTE_CONSULTS, .confirms = confirms};
+        .lease = lease, .yields = true, .record_flags = CANDIDATE_RETESTS, .confirms = confirms};
     struct client renewal;
 
     desk_native(&renewal, desk.socket, NATIVE_HOLD, "a", NULL, hold, 0);
@@ -301,14 +301,14 @@ static void a_drained_holder_relies_on_the_check_before_the_drain(void **state)
 /* After a reload. A choice would run --ready as for a planned move. */
 static void a_second_entry_stores_the_note_and_is_no_choice(void **state)
 {
-    struct admin_request entry = {.lease = 2, .yields = true, .note_flags = NOTE_STARTS};
+    struct admin_request entry = {.lease = 2, .yields = true, .record_flags = CANDIDATE_STARTS};
 
     line_up_consulting(state, 1);
     (void)grant(desk.rig, 2);
     (void)desk_answer(ask(NATIVE_ENTER, entry));
-    entry.note_flags |= NOTE_CONSULTS;
+    entry.record_flags |= CANDIDATE_RETESTS;
     (void)desk_answer(ask(NATIVE_ENTER, entry));
-    assert_int_equal(notes_find(state_now(), cursor_over("a", 1), 2).flags, entry.note_flags);
+    assert_int_equal(status_record_find(state_now(), cursor_over("a", 1), 2).flags, entry.record_flags);
     assert_int_equal(hold_consulting(2, 0), 0);
     assert_string_equal(line_text(), "12*");
 }
@@ -487,7 +487,7 @@ static void a_late_release_passes_no_holder(void **state)
 
 static void a_removal_passes_the_contestants_of_its_member_and_keeps_them_out(void **state)
 {
-    const struct admin_request entry = {.lease = 2, .yields = true, .note_flags = NOTE_AWARE};
+    const struct admin_request entry = {.lease = 2, .yields = true, .record_flags = CANDIDATE_DRAINABLE};
 
     desk_open(state, 3, 2);
     enter(1, 1, true, LONG_S);
@@ -561,14 +561,14 @@ enum { USUAL = 7, TYPO = 8 }; /* values of `setup` */
 static struct admin_request with_setup(uint64_t lease, uint64_t setup)
 {
     return (struct admin_request){
-        .lease = lease, .yields = true, .note_flags = NOTE_SERVICE, .setup = setup};
+        .lease = lease, .yields = true, .record_flags = CANDIDATE_SERVICE, .setup = setup};
 }
 
 /* It sends no request, so the queue keeps this order. */
 static void enter_noted(uint64_t lease, uint64_t setup, uint32_t flags)
 {
-    const struct note n = {.lease = lease,
-                           .flags = NOTE_SERVICE | flags,
+    const struct status_record n = {.lease = lease,
+                           .flags = CANDIDATE_SERVICE | flags,
                            .member = (raft_id)lease,
                            .setup = setup,
                            .name = cursor_over("a", 1)};
@@ -577,7 +577,7 @@ static void enter_noted(uint64_t lease, uint64_t setup, uint32_t flags)
 
     enter(lease, n.member, true, LONG_S);
     state_txn_init(&txn);
-    notes_put(state_now(), &n, &memory, &txn);
+    status_record_put(state_now(), &n, &memory, &txn);
     apply(state_txn_blob(&txn));
     buf_done(&memory);
 }
@@ -608,10 +608,10 @@ static void expect_rank(void **state, uint32_t flags, uint64_t setup, uint32_t f
     struct admin_request failed = with_setup(1, USUAL);
 
     desk_open(state, 3, 2);
-    enter_noted(1, USUAL, NOTE_PROVEN);
+    enter_noted(1, USUAL, CANDIDATE_PROVEN);
     enter_noted(2, setup, flags);
     enter_noted(3, TYPO, flags_of_last);
-    failed.note_flags |= NOTE_STARTS | NOTE_TRIED;
+    failed.record_flags |= CANDIDATE_STARTS | CANDIDATE_TRIED;
     const char *answer = desk_answer(ask(NATIVE_HOLD, failed));
     assert_non_null(strstr(answer, rank));
     assert_true(!strstr(answer, "outdone") != !strstr(answer, "last_resort"));
@@ -619,22 +619,22 @@ static void expect_rank(void **state, uint32_t flags, uint64_t setup, uint32_t f
 
 static void a_failed_holder_is_outdone_by_an_untried_contestant(void **state)
 {
-    expect_rank(state, CANDIDATE_UNCONFIRMED, USUAL, NOTE_TRIED, "outdone");
+    expect_rank(state, CANDIDATE_UNCONFIRMED, USUAL, CANDIDATE_TRIED, "outdone");
 }
 
 static void a_tried_contestant_outdoes_no_holder(void **state)
 {
-    expect_rank(state, NOTE_PROVEN | NOTE_TRIED, USUAL, NOTE_TRIED, "last_resort");
+    expect_rank(state, CANDIDATE_PROVEN | CANDIDATE_TRIED, USUAL, CANDIDATE_TRIED, "last_resort");
 }
 
 static void a_contestant_that_differs_is_not_tried_beside_others(void **state)
 {
-    expect_rank(state, NOTE_TRIED, USUAL, CANDIDATE_UNCONFIRMED, "last_resort");
+    expect_rank(state, CANDIDATE_TRIED, USUAL, CANDIDATE_UNCONFIRMED, "last_resort");
 }
 
 static void a_contestant_that_differs_is_tried_if_all_differ(void **state)
 {
-    expect_rank(state, NOTE_TRIED, TYPO, CANDIDATE_UNCONFIRMED, "outdone");
+    expect_rank(state, CANDIDATE_TRIED, TYPO, CANDIDATE_UNCONFIRMED, "outdone");
 }
 
 static void a_renewal_skips_a_contestant_that_differs(void **state)
@@ -681,7 +681,7 @@ static void a_slow_provider_is_no_reason_for_the_last_resort(void **state)
 {
     struct client renewal;
 
-    line_up_with_a_typo(state, NOTE_CONSULTS);
+    line_up_with_a_typo(state, CANDIDATE_RETESTS);
     (void)ask_for_10_s(NATIVE_MOVE, TO(0));
     desk_until(candidate_flags_find(state_now(), 3).is_starting);
     desk_native(&renewal, desk.socket, NATIVE_RENEW, NULL, NULL, LEASE(3), 0);
@@ -727,7 +727,7 @@ static void the_difference_is_named(void **state)
     desk_open(state, 3, 2);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *own = cases[i][0] ? cases[i][0] : "";
-        const struct note notes[] = {
+        const struct status_record notes[] = {
             {.setup = cases[i][0] != NULL, .parts = cursor_over(own, strlen(own))},
             {.setup = USUAL, .parts = cursor_over(cases[i][1], strlen(cases[i][1]))}};
         struct buf text = BUF_INIT;

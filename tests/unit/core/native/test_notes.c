@@ -15,9 +15,9 @@ static const struct state *state_now(void)
     return state_at(desk.rig, desk.id);
 }
 
-static struct note note_of(uint64_t lease)
+static struct status_record note_of(uint64_t lease)
 {
-    return notes_find(state_now(), cursor_over("a", 1), lease);
+    return status_record_find(state_now(), cursor_over("a", 1), lease);
 }
 
 static const char *ask(enum native_op op, struct admin_request request)
@@ -55,23 +55,23 @@ static void a_holder_is_starting_whenever_it_does_not_run(void **state)
 {
     open_line(state);
     for (int round = 0; round < 2; round++) {
-        hold(SAYS(1, .note_flags = NOTE_STARTS, .runs = true));
+        hold(SAYS(1, .record_flags = CANDIDATE_STARTS, .runs = true));
         assert_null(strstr(ask(NATIVE_HOLDER, NOTHING), "starting"));
-        hold(SAYS(1, .note_flags = NOTE_STARTS));
+        hold(SAYS(1, .record_flags = CANDIDATE_STARTS));
         assert_has(ask(NATIVE_HOLDER, NOTHING), "\"starting\":true");
 
         const uint64_t revision = state_revision(state_now());
-        hold(SAYS(1, .note_flags = NOTE_STARTS));
+        hold(SAYS(1, .record_flags = CANDIDATE_STARTS));
         assert_int_equal(state_revision(state_now()), revision);
     }
 }
 
 static void no_other_contestant_becomes_starting(void **state)
 {
-    const struct admin_request requests[] = {SAYS(2, .note_flags = NOTE_STARTS),
-                                             SAYS(1, .note_flags = NOTE_SERVICE),
-                                             SAYS(1, .note_flags = NOTE_STARTS | NOTE_STOPPING),
-                                             SAYS(1, .note_flags = NOTE_STARTS | NOTE_STUCK)};
+    const struct admin_request requests[] = {SAYS(2, .record_flags = CANDIDATE_STARTS),
+                                             SAYS(1, .record_flags = CANDIDATE_SERVICE),
+                                             SAYS(1, .record_flags = CANDIDATE_STARTS | CANDIDATE_STOPPING),
+                                             SAYS(1, .record_flags = CANDIDATE_STARTS | CANDIDATE_STUCK)};
 
     open_line(state);
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
@@ -82,7 +82,7 @@ static void no_other_contestant_becomes_starting(void **state)
 
 static void a_holder_that_stops_by_itself_is_not_asked(void **state)
 {
-    const struct admin_request stops = SAYS(1, .note_flags = NOTE_STOPPING);
+    const struct admin_request stops = SAYS(1, .record_flags = CANDIDATE_STOPPING);
     struct client observer;
 
     open_line(state);
@@ -102,23 +102,23 @@ static void a_holder_that_stops_by_itself_is_not_asked(void **state)
 
 static void assert_units(const char *sent, const char *kept)
 {
-    hold(SAYS(1, .note_flags = NOTE_AWARE, .units = blob_copy(sent, strlen(sent))));
+    hold(SAYS(1, .record_flags = CANDIDATE_DRAINABLE, .units = blob_copy(sent, strlen(sent))));
     assert_int_equal(note_of(1).units.left, strlen(kept));
     assert_true(!kept[0] || memcmp(note_of(1).units.data, kept, strlen(kept)) == 0);
 }
 
 static void a_note_keeps_whole_and_printable_units(void **state)
 {
-    char fits[NOTE_UNITS_MAX + 1] = "a.mount ", more[NOTE_UNITS_MAX + 3];
+    char fits[STATUS_RECORD_UNITS_MAX + 1] = "a.mount ", more[STATUS_RECORD_UNITS_MAX + 3];
 
     open_line(state);
     assert_units("a.mount b\033.service", "a.mount b?.service");
-    memset(fits + strlen(fits), 'x', NOTE_UNITS_MAX - strlen(fits));
+    memset(fits + strlen(fits), 'x', STATUS_RECORD_UNITS_MAX - strlen(fits));
     assert_units(fits, fits);
-    memcpy(more, fits, NOTE_UNITS_MAX);
-    memcpy(more + NOTE_UNITS_MAX, " y", 3);
+    memcpy(more, fits, STATUS_RECORD_UNITS_MAX);
+    memcpy(more + STATUS_RECORD_UNITS_MAX, " y", 3);
     assert_units(more, fits);
-    more[NOTE_UNITS_MAX] = 'x';
+    more[STATUS_RECORD_UNITS_MAX] = 'x';
     assert_units(more, "a.mount");
     more[strlen("a.mount")] = 'x';
     assert_units(more, "");
@@ -128,8 +128,8 @@ static void a_note_keeps_whole_and_printable_units(void **state)
 static void a_note_without_units_keeps_its_stored_bytes(void **state)
 {
     static const char bytes[] = "\2\0\0\0\3\0\0\0\4\0\0\0\0\0\0\0\1\0a\1w";
-    const struct note note = {.lease = 1,
-                              .flags = NOTE_SERVICE,
+    const struct status_record note = {.lease = 1,
+                              .flags = CANDIDATE_SERVICE,
                               .member = 3,
                               .setup = 4,
                               .name = cursor_over("a", 1),
@@ -139,7 +139,7 @@ static void a_note_without_units_keeps_its_stored_bytes(void **state)
 
     open_line(state);
     state_txn_init(&txn);
-    notes_put(state_now(), &note, &memory, &txn);
+    status_record_put(state_now(), &note, &memory, &txn);
     assert_int_equal(txn.ops[0].value_size, sizeof bytes - 1);
     assert_memory_equal(txn.ops[0].value, bytes, sizeof bytes - 1);
     buf_done(&memory);

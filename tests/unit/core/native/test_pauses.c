@@ -6,7 +6,7 @@
 #include "core/state/own.h"
 
 #define SAYS(id, flags)                                                                            \
-    ((struct admin_request){.lease = (id), .yields = true, .note_flags = NOTE_ABILITIES | (flags)})
+    ((struct admin_request){.lease = (id), .yields = true, .record_flags = CANDIDATE_ABILITIES | (flags)})
 #define NOTHING ((struct admin_request){0})
 #define STOP ((struct admin_request){.force = true})
 
@@ -42,8 +42,8 @@ static void enter(uint64_t lease, raft_id member, uint32_t abilities)
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = member;
     contest.yields = true;
-    contest.is_aware = abilities & NOTE_AWARE;
-    contest.is_pausable = abilities & NOTE_PAUSABLE;
+    contest.is_aware = abilities & CANDIDATE_DRAINABLE;
+    contest.is_pausable = abilities & CANDIDATE_PAUSABLE;
     (void)succeeds(desk.rig, transact(desk.rig, desk.id, lock_queue_enter(&contest, NULL, 0, 3600)));
     desk_run(100);
 }
@@ -59,12 +59,12 @@ static bool is_down_after(uint32_t flags, const char *why)
 static void a_paused_service_is_down_with_a_reason_or_without_a_holder(void **state)
 {
     desk_open(state, 3, 2);
-    enter(1, 2, NOTE_ABILITIES);
+    enter(1, 2, CANDIDATE_ABILITIES);
     (void)ask(NATIVE_PAUSE, NOTHING);
-    assert_false(is_down_after(NOTE_STARTS, "it has not paused yet"));
-    assert_false(is_down_after(NOTE_PAUSED, NULL));
-    assert_false(is_down_after(NOTE_PAUSED | CANDIDATE_UNCONFIRMED, "the check failed on the standby"));
-    assert_true(is_down_after(NOTE_PAUSED, "a.service has stopped"));
+    assert_false(is_down_after(CANDIDATE_STARTS, "it has not paused yet"));
+    assert_false(is_down_after(CANDIDATE_PAUSED, NULL));
+    assert_false(is_down_after(CANDIDATE_PAUSED | CANDIDATE_UNCONFIRMED, "the check failed on the standby"));
+    assert_true(is_down_after(CANDIDATE_PAUSED, "a.service has stopped"));
     (void)ask(NATIVE_REVOKE, (struct admin_request){.lease = 1});
     assert_has(ask(NATIVE_PAUSE, NOTHING), "\"down\":true");
     assert_null(strstr(ask(NATIVE_PAUSE, STOP), "down"));
@@ -75,14 +75,14 @@ static void the_holder_confirms_and_the_others_lose_their_places(void **state)
     struct client stream;
 
     desk_open(state, 3, 2);
-    enter(1, 2, NOTE_ABILITIES);
-    enter(2, 3, NOTE_AWARE);
+    enter(1, 2, CANDIDATE_ABILITIES);
+    enter(2, 3, CANDIDATE_DRAINABLE);
     desk_native(&stream, desk.socket, NATIVE_WATCH_HOLDER, "a", NULL, SAYS(1, 0), 0);
     desk_until(stream.messages == 1);
     assert_has(ask(NATIVE_PAUSE, NOTHING), "\"settled\":false");
     assert_has(c.text, "\"waiting\":0");
     assert_int_equal(stream.messages, 2);
-    assert_has(ask(NATIVE_HOLD, SAYS(1, NOTE_PAUSED)), "\"paused_here\":true");
+    assert_has(ask(NATIVE_HOLD, SAYS(1, CANDIDATE_PAUSED)), "\"paused_here\":true");
     assert_null(strstr(c.text, "drained"));
 
     const uint64_t revision = state_revision(state_now());
@@ -94,9 +94,9 @@ static void the_holder_confirms_and_the_others_lose_their_places(void **state)
 
     assert_has(ask(NATIVE_RESUME, NOTHING), "\"settled\":false");
     assert_int_equal(stream.messages, 3);
-    assert_null(strstr(ask(NATIVE_HOLD, SAYS(1, NOTE_STARTS)), "paused"));
+    assert_null(strstr(ask(NATIVE_HOLD, SAYS(1, CANDIDATE_STARTS)), "paused"));
     assert_has(ask(NATIVE_RESUME, NOTHING), "\"settled\":false");
-    struct admin_request runs = SAYS(1, NOTE_STARTS);
+    struct admin_request runs = SAYS(1, CANDIDATE_STARTS);
     runs.runs = true;
     (void)ask(NATIVE_HOLD, runs);
     assert_has(ask(NATIVE_RESUME, NOTHING), "\"settled\":true");
@@ -105,9 +105,9 @@ static void the_holder_confirms_and_the_others_lose_their_places(void **state)
 static void other_members_count_as_drained(void **state)
 {
     desk_open(state, 3, 2);
-    enter(1, 3, NOTE_ABILITIES);
+    enter(1, 3, CANDIDATE_ABILITIES);
     (void)ask(NATIVE_PAUSE, NOTHING);
-    enter(2, 2, NOTE_ABILITIES); /* through a node that did not have the record yet */
+    enter(2, 2, CANDIDATE_ABILITIES); /* through a node that did not have the record yet */
     (void)ask(NATIVE_REVOKE, SAYS(1, 0));
     assert_has(ask(NATIVE_HOLD, SAYS(2, 0)), "\"drained\":true");
     assert_null(strstr(c.text, "paused_here"));
@@ -120,10 +120,10 @@ static void other_members_count_as_drained(void **state)
 static void a_stop_excludes_the_holder_too(void **state)
 {
     desk_open(state, 3, 2);
-    enter(1, 2, NOTE_ABILITIES);
+    enter(1, 2, CANDIDATE_ABILITIES);
     (void)ask(NATIVE_PAUSE, NOTHING);
     assert_has(ask(NATIVE_PAUSE, STOP), "\"paused\":{\"member\":null,");
-    assert_has(ask(NATIVE_HOLD, SAYS(1, NOTE_PAUSED)), "\"drained\":true");
+    assert_has(ask(NATIVE_HOLD, SAYS(1, CANDIDATE_PAUSED)), "\"drained\":true");
     assert_has(ask(NATIVE_PAUSE, NOTHING), "\"settled\":false");
     (void)ask(NATIVE_REVOKE, SAYS(1, 0));
     assert_has(ask(NATIVE_PAUSE, STOP), "\"settled\":true");
@@ -137,7 +137,7 @@ static void a_refusal_changes_nothing(void **state)
     desk_open(state, 3, 2);
     refused(NATIVE_PAUSE, STOP, -RD_ENOT_FOUND, "there is no such lock");
     refused(NATIVE_RESUME, NOTHING, -RD_ENOT_FOUND, "there is no such lock");
-    enter(1, 2, NOTE_AWARE);
+    enter(1, 2, CANDIDATE_DRAINABLE);
     refused(NATIVE_PAUSE, NOTHING, -RD_ENO_TARGET, "is a client that cannot pause");
     enter(2, 3, 0);
     refused(NATIVE_PAUSE, STOP, -RD_ENO_TARGET, "a waiting candidate (lease 2, on ");

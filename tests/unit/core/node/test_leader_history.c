@@ -26,7 +26,7 @@ static enum leader_history_cause turn(mono_ms ms, raft_id leader, raft_term term
     f.leader = leader;
     f.term = term;
     f.heard = leader && leader != SELF ? f.now : f.heard;
-    leader_history_note(&c, &f);
+    leader_history_record(&c, &f);
     f.late_ms = 0;
     return newest()->cause;
 }

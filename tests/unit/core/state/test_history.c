@@ -439,7 +439,7 @@ static void no_watch_passes_a_loss_of_entries(void **unused)
     (void)unused;
     uint64_t start = change("a=1") + 1;
     state_skip(world.state, world.index = 5000, 1);
-    own_note_loss(world.state, 1000, NULL);
+    internal_record_loss(world.state, 1000, NULL);
     state_skip_revisions(world.state, 1000 - revision(), NULL);
     change("x=1");
     change("x=2");

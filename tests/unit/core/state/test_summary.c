@@ -88,7 +88,7 @@ static void no_change_is_hidden(void **unused)
             uint32_t before = s.count;
 
             keys[count - 1] = draw_key(&p);
-            summary_note(&s, keys[count - 1].bytes, keys[count - 1].size, count);
+            summary_record(&s, keys[count - 1].bytes, keys[count - 1].size, count);
             merges += s.count < before;
             if (prng_chance(&p, 100000)) {
                 check_spans(&s, keys, count, &p);
@@ -104,7 +104,7 @@ static void no_change_is_hidden(void **unused)
 
 static void note(struct summary *s, const char *key, uint64_t revision)
 {
-    summary_note(s, (const uint8_t *)key, strlen(key), revision);
+    summary_record(s, (const uint8_t *)key, strlen(key), revision);
 }
 
 static bool is_quiet(const struct summary *s, const char *prefix, uint64_t revision)

@@ -362,13 +362,13 @@ static void apply(struct blob *txn)
 
 static void note(uint64_t lease, uint32_t flags)
 {
-    const struct note n = {
-        .lease = lease, .flags = NOTE_SERVICE | flags, .member = 1, .name = cursor_over("a", 1)};
+    const struct status_record n = {
+        .lease = lease, .flags = CANDIDATE_SERVICE | flags, .member = 1, .name = cursor_over("a", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
     state_txn_init(&txn);
-    notes_put(state_at(w.rig, 1), &n, &memory, &txn);
+    status_record_put(state_at(w.rig, 1), &n, &memory, &txn);
     apply(state_txn_blob(&txn));
     buf_done(&memory);
 }
@@ -400,9 +400,9 @@ static void open_lock(void **state)
 static void a_holder_that_stops_slowly_is_down_only_after_a_failure(void **state)
 {
     open_lock(state);
-    note(1, NOTE_STOPPING);
+    note(1, CANDIDATE_STOPPING);
     assert_no_alarm(30000);
-    note(1, NOTE_STOPPING | NOTE_FAILED);
+    note(1, CANDIDATE_STOPPING | CANDIDATE_FAILED);
     assert_critical_within(9000, 11000);
 }
 
@@ -650,10 +650,10 @@ static void run_lock_briefly(void)
     w.listed.count = 0;
     w.renewed = 0;
     state_txn_init(&more);
-    notes_put(
+    status_record_put(
         state_at(w.rig, 1),
-        &(struct note){
-            .lease = ++lease, .flags = NOTE_SERVICE, .member = 1, .name = cursor_over("a", 1)},
+        &(struct status_record){
+            .lease = ++lease, .flags = CANDIDATE_SERVICE, .member = 1, .name = cursor_over("a", 1)},
         &memory, &more);
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = 1;

@@ -12,7 +12,7 @@ static const struct mac one_mac = {{2, 1}}, other_mac = {{2, 2}};
 static enum heard round_with(struct hearing *h, uint32_t answers)
 {
     for (uint32_t i = 0; i < answers; i++) {
-        hearing_note(h, PROBE_REPLY_ANSWER, one_mac);
+        probe_round_add_reply(h, PROBE_REPLY_ANSWER, one_mac);
     }
     return hearing_end_round(h);
 }
@@ -38,16 +38,16 @@ static void a_table_does_not_hide_a_host(void **state)
     struct hearing h = {0};
 
     (void)state;
-    hearing_note(&h, PROBE_REPLY_OWN, other_mac);
+    probe_round_add_reply(&h, PROBE_REPLY_OWN, other_mac);
     assert_int_equal(round_with(&h, 0), HEARD_UNCLEAR);
     assert_true(h.pings);
-    hearing_note(&h, PROBE_REPLY_OWN, other_mac);
+    probe_round_add_reply(&h, PROBE_REPLY_OWN, other_mac);
     assert_int_equal(round_with(&h, 0), HEARD_NO_HOST);
     assert_int_equal(round_with(&h, 1), HEARD_UNCLEAR);
-    hearing_note(&h, PROBE_REPLY_PROOF, other_mac);
+    probe_round_add_reply(&h, PROBE_REPLY_PROOF, other_mac);
     assert_int_equal(round_with(&h, 5), HEARD_HOST);
     assert_memory_equal(&h.speaker, &other_mac, sizeof other_mac);
-    hearing_note(&h, PROBE_REPLY_ANSWER, other_mac);
+    probe_round_add_reply(&h, PROBE_REPLY_ANSWER, other_mac);
     assert_int_equal(round_with(&h, 0), HEARD_HOST);
 }
 
