@@ -63,18 +63,18 @@ static void answered(struct call *call)
 
 /* Checks that the lease should still be revoked, records which lock it is for, and returns its
  * binding. Otherwise ends the call and returns NULL. */
-static struct tie *examine(struct call *call)
+static struct lease_binding *examine(struct call *call)
 {
     struct work *w = call->own;
-    struct tie *tie = ties_find(&call->calls->ties, call_state(call), call->lease);
+    struct lease_binding *binding = bindings_find(&call->calls->bindings, call_state(call), call->lease);
 
-    if (!tie || tie->granted != w->granted || may_be_in_use(call)) {
+    if (!binding || binding->granted != w->granted || may_be_in_use(call)) {
         call_reply(call, NULL);
         return NULL;
     }
     w->keys = 0;
     state_each_leased(call_state(call), call->lease, record_lock_name, call);
-    return tie;
+    return binding;
 }
 
 static void attempt(struct call *call)
@@ -100,12 +100,12 @@ static void skip_and_attempt(struct call *call)
 static void begin(struct call *call)
 {
     const struct work *w = call->own;
-    struct tie *tie = examine(call);
+    struct lease_binding *binding = examine(call);
 
-    if (!tie) {
+    if (!binding) {
         return;
     }
-    tie->is_revoked = true; /* no renewal may succeed while this call waits */
+    binding->is_revoked = true; /* no renewal may succeed while this call waits */
     if (w->revocation.held) {
         skip_catch_up(call, skip_and_attempt);
     } else {
@@ -115,25 +115,25 @@ static void begin(struct call *call)
 
 static void done(struct call *call)
 {
-    call->calls->ties.revoking--;
+    call->calls->bindings.revoking--;
 }
 
 void revocations_start(struct frontend *frontend, struct owner *owner, revocation_cb *revoked)
 {
     static const struct method method = {begin, CALL_UNCOUNTED, METHOD_URGENT};
-    struct ties *ties = &frontend->calls->ties;
+    struct lease_bindings *bindings = &frontend->calls->bindings;
 
-    while (owner->ties_count > 0 && ties->revoking < REVOCATIONS_MAX) {
-        struct tie *tie = LIST_FIRST(&owner->ties);
+    while (owner->bindings_count > 0 && bindings->revoking < REVOCATIONS_MAX) {
+        struct lease_binding *binding = LIST_FIRST(&owner->bindings);
         struct call *call = call_new(frontend, &method, NULL, NULL);
         struct work *w = call_own(call, sizeof *w, done);
 
-        w->revocation.lease = call->lease = tie->lease;
-        w->granted = tie->granted;
+        w->revocation.lease = call->lease = binding->lease;
+        w->granted = binding->granted;
         w->revoked = revoked;
-        ties->revoking++;
+        bindings->revoking++;
         call_set_owner(call, owner);
-        tie_loosen(tie);
+        binding_detach(binding);
         calls_start(call);
     }
 }

@@ -2,114 +2,114 @@
 
 #include "base/mem.h"
 
-enum { SWEPT_PER_TIE = 2 }; /* so that ended grants cannot pile up */
+enum { SWEPT_PER_BINDING = 2 }; /* so that ended grants cannot pile up */
 
-static int by_lease(const struct tie *a, const struct tie *b)
+static int by_lease(const struct lease_binding *a, const struct lease_binding *b)
 {
     return TREE_ORDER(a->lease, b->lease);
 }
 
-void tie_loosen(struct tie *tie)
+void binding_detach(struct lease_binding *binding)
 {
-    if (tie->owner) {
-        LIST_REMOVE(tie, sibling);
-        tie->owner->ties_count--;
-        tie->owner = NULL;
+    if (binding->owner) {
+        LIST_REMOVE(binding, sibling);
+        binding->owner->bindings_count--;
+        binding->owner = NULL;
     }
 }
 
-static void tie_free(struct tie *tie)
+static void binding_free(struct lease_binding *binding)
 {
-    tie_loosen(tie);
-    mem_free(tie);
+    binding_detach(binding);
+    mem_free(binding);
 }
 
 /* cppcheck-suppress unknownMacro */
-TREE_FUNCTIONS(tie_tree, tie, link, by_lease)
-TREE_CLEAR(tie_tree, tie, link, tie_free)
+TREE_FUNCTIONS(tie_tree, lease_binding, link, by_lease)
+TREE_CLEAR(tie_tree, lease_binding, link, binding_free)
 
-void ties_done(struct ties *t)
+void bindings_done(struct lease_bindings *t)
 {
     tie_tree_clear(&t->tree);
 }
 
 /* Returns true if the grant that a binding refers to has not ended. That includes a grant that this
  * node has not applied yet, because a follower may answer a grant before it applies it. */
-static bool is_current(const struct tie *tie, const struct state *state)
+static bool is_current(const struct lease_binding *binding, const struct state *state)
 {
-    const struct state_lease *lease = state_lease(state, tie->lease);
+    const struct state_lease *lease = state_lease(state, binding->lease);
 
-    return state_index(state) < tie->granted || (lease && lease->granted == tie->granted);
+    return state_index(state) < binding->granted || (lease && lease->granted == binding->granted);
 }
 
-static struct tie *find(struct ties *t, uint64_t lease)
+static struct lease_binding *find(struct lease_bindings *t, uint64_t lease)
 {
-    struct tie wanted = {.lease = lease};
+    struct lease_binding wanted = {.lease = lease};
 
     return RB_FIND(tie_tree, &t->tree, &wanted);
 }
 
-struct tie *ties_find(struct ties *t, const struct state *state, uint64_t lease)
+struct lease_binding *bindings_find(struct lease_bindings *t, const struct state *state, uint64_t lease)
 {
-    struct tie *tie = find(t, lease);
+    struct lease_binding *binding = find(t, lease);
 
-    return tie && is_current(tie, state) ? tie : NULL;
+    return binding && is_current(binding, state) ? binding : NULL;
 }
 
-static void drop(struct ties *t, struct tie *tie)
+static void drop(struct lease_bindings *t, struct lease_binding *binding)
 {
-    RB_REMOVE(tie_tree, &t->tree, tie);
-    tie_free(tie);
+    RB_REMOVE(tie_tree, &t->tree, binding);
+    binding_free(binding);
 }
 
-void ties_sweep(struct ties *t, const struct state *state, uint32_t count)
+void bindings_sweep(struct lease_bindings *t, const struct state *state, uint32_t count)
 {
-    struct tie from = {.lease = t->swept + 1};
-    struct tie *tie = RB_NFIND(tie_tree, &t->tree, &from);
+    struct lease_binding from = {.lease = t->swept + 1};
+    struct lease_binding *binding = RB_NFIND(tie_tree, &t->tree, &from);
 
-    for (struct tie *next; tie && count > 0; tie = next, count--) {
-        next = RB_NEXT(tie_tree, &t->tree, tie);
-        t->swept = tie->lease;
-        if (!is_current(tie, state)) {
-            drop(t, tie);
+    for (struct lease_binding *next; binding && count > 0; binding = next, count--) {
+        next = RB_NEXT(tie_tree, &t->tree, binding);
+        t->swept = binding->lease;
+        if (!is_current(binding, state)) {
+            drop(t, binding);
         }
     }
-    t->swept = tie ? t->swept : 0;
+    t->swept = binding ? t->swept : 0;
 }
 
-void ties_grant(struct ties *t, const struct state *state, uint64_t lease, uint64_t index,
+void bindings_grant(struct lease_bindings *t, const struct state *state, uint64_t lease, uint64_t index,
                 struct owner *owner)
 {
-    struct tie *tie = find(t, lease);
+    struct lease_binding *binding = find(t, lease);
 
-    if (tie && tie->granted >= index) { /* a renewal, or a later grant, has overtaken the answer */
-        if (tie->granted == index && tie->owner != owner) {
-            tie_loosen(tie);
+    if (binding && binding->granted >= index) { /* a renewal, or a later grant, has overtaken the answer */
+        if (binding->granted == index && binding->owner != owner) {
+            binding_detach(binding);
         }
         return;
     }
-    if (tie) {
-        drop(t, tie);
+    if (binding) {
+        drop(t, binding);
     }
     if (owner) {
-        ties_sweep(t, state, SWEPT_PER_TIE);
-        tie = mem_alloc(sizeof *tie);
-        *tie = (struct tie){.lease = lease, .granted = index, .owner = owner};
-        RB_INSERT(tie_tree, &t->tree, tie);
-        LIST_INSERT_HEAD(&owner->ties, tie, sibling);
-        owner->ties_count++;
+        bindings_sweep(t, state, SWEPT_PER_BINDING);
+        binding = mem_alloc(sizeof *binding);
+        *binding = (struct lease_binding){.lease = lease, .granted = index, .owner = owner};
+        RB_INSERT(tie_tree, &t->tree, binding);
+        LIST_INSERT_HEAD(&owner->bindings, binding, sibling);
+        owner->bindings_count++;
     }
 }
 
-void ties_renew(struct ties *t, const struct state *state, uint64_t lease, struct owner *owner)
+void bindings_renew(struct lease_bindings *t, const struct state *state, uint64_t lease, struct owner *owner)
 {
-    struct tie *tie = ties_find(t, state, lease);
+    struct lease_binding *binding = bindings_find(t, state, lease);
 
-    if (tie && tie->owner != owner) {
-        tie_loosen(tie);
+    if (binding && binding->owner != owner) {
+        binding_detach(binding);
     }
-    const struct state_lease *known = owner && !tie ? state_lease(state, lease) : NULL;
+    const struct state_lease *known = owner && !binding ? state_lease(state, lease) : NULL;
     if (known) {
-        ties_grant(t, state, lease, known->granted, owner);
+        bindings_grant(t, state, lease, known->granted, owner);
     }
 }

@@ -12,9 +12,9 @@
 #include "core/state/state.h"
 #include "core/state/tree.h"
 
-struct tie {
-    RB_ENTRY(tie) link;
-    LIST_ENTRY(tie) sibling;
+struct lease_binding {
+    RB_ENTRY(lease_binding) link;
+    LIST_ENTRY(lease_binding) sibling;
     uint64_t lease;
     uint64_t granted;    /* index of the entry that granted the lease */
     struct owner *owner; /* NULL if the lease is no longer bound */
@@ -22,29 +22,29 @@ struct tie {
 };
 
 struct owner { /* starts as all zeros, and must live while it has bindings or calls */
-    LIST_HEAD(, tie) ties;
-    uint32_t ties_count;
+    LIST_HEAD(, lease_binding) bindings;
+    uint32_t bindings_count;
     uint32_t calls;
 };
 
-RB_HEAD(tie_tree, tie);
+RB_HEAD(tie_tree, lease_binding);
 
-struct ties { /* all zeros is an empty set */
+struct lease_bindings { /* all zeros is an empty set */
     struct tie_tree tree;
     uint64_t swept;    /* the lease that was examined last */
     uint32_t revoking; /* number of open calls of revocations.h */
 };
 
-void ties_done(struct ties *t);
+void bindings_done(struct lease_bindings *t);
 /* These two functions update the binding of a lease when a client has granted it in the entry
  * `index`, or asks to renew it. `owner` is the client's owner, and may be NULL. */
-void ties_grant(struct ties *t, const struct state *state, uint64_t lease, uint64_t index,
+void bindings_grant(struct lease_bindings *t, const struct state *state, uint64_t lease, uint64_t index,
                 struct owner *owner);
-void ties_renew(struct ties *t, const struct state *state, uint64_t lease, struct owner *owner);
+void bindings_renew(struct lease_bindings *t, const struct state *state, uint64_t lease, struct owner *owner);
 /* Returns the binding of a lease, or NULL if there is none or its grant has ended. */
-struct tie *ties_find(struct ties *t, const struct state *state, uint64_t lease);
-void tie_loosen(struct tie *tie);
+struct lease_binding *bindings_find(struct lease_bindings *t, const struct state *state, uint64_t lease);
+void binding_detach(struct lease_binding *binding);
 /* Examines the next `count` bindings, and frees those whose grant has ended. */
-void ties_sweep(struct ties *t, const struct state *state, uint32_t count);
+void bindings_sweep(struct lease_bindings *t, const struct state *state, uint32_t count);
 
 #endif

@@ -231,7 +231,7 @@ static struct group *numbered(const struct owners *o, uint64_t number)
     return g;
 }
 
-static bool may_tie(const struct call *call)
+static bool may_bind(const struct call *call)
 {
     return call->method->kind == CALL_WRITE || call->method->flags & METHOD_URGENT;
 }
@@ -277,7 +277,7 @@ static struct group *verify(struct owners *o, const struct origin *origin, const
 void owners_check_named(struct owners *o, struct call *call, struct origin *origin, pid_t pid,
                         const struct blob *path, uint32_t linger_ms)
 {
-    if (!o->mount || pid <= 0 || !may_tie(call) || memchr(path->data, 0, path->size)) {
+    if (!o->mount || pid <= 0 || !may_bind(call) || memchr(path->data, 0, path->size)) {
         return;
     }
     struct group *g = numbered(o, origin->number);
@@ -361,7 +361,7 @@ static void identify_client(struct origin *origin, int fd)
  * owner gets no other one, because its client has moved. */
 void owners_check_listed(struct owners *o, struct call *call, struct origin *origin, int fd)
 {
-    if (!may_tie(call)) {
+    if (!may_bind(call)) {
         return;
     }
     if (!origin->list) {
@@ -430,12 +430,12 @@ static bool visit(struct group *g, bool is_tick)
         g->all->poll_at = mono_earlier(g->all->poll_at, g->revoke_at);
     } else if (g->fate == ENDED) {
         revocations_start(g->all->frontend, owner, log_revoked);
-        g->all->has_backlog = g->all->has_backlog || owner->ties_count > 0;
+        g->all->has_backlog = g->all->has_backlog || owner->bindings_count > 0;
     }
-    while (g->fate == DISMISSED && owner->ties_count > 0) {
-        tie_loosen(LIST_FIRST(&owner->ties));
+    while (g->fate == DISMISSED && owner->bindings_count > 0) {
+        binding_detach(LIST_FIRST(&owner->bindings));
     }
-    bool is_used = owner->ties_count > 0 || owner->calls > 0;
+    bool is_used = owner->bindings_count > 0 || owner->calls > 0;
     if (!is_used && (g->fate != WATCHED || (is_tick && !g->is_listed))) {
         group_free(g);
         return false;
@@ -457,7 +457,7 @@ void owners_take(struct owners *o)
     }
     if (is_tick) {
         o->tick_at = calls->now + TICK_MS;
-        ties_sweep(&calls->ties, node_state(calls->config.node), SWEPT_PER_TICK);
+        bindings_sweep(&calls->bindings, node_state(calls->config.node), SWEPT_PER_TICK);
     }
     if (is_tick || o->is_busy) {
         o->poll_at = UINT64_MAX;
@@ -472,7 +472,7 @@ void owners_take(struct owners *o)
 
 mono_ms owners_due(const struct owners *o)
 {
-    if (o->has_backlog && o->frontend->calls->ties.revoking < REVOCATIONS_MAX) {
+    if (o->has_backlog && o->frontend->calls->bindings.revoking < REVOCATIONS_MAX) {
         return now_of(o);
     }
     return o->count ? mono_earlier(o->tick_at, o->poll_at) : UINT64_MAX;
@@ -563,7 +563,7 @@ uint64_t owners_leases(const struct owners *o, const char *path)
     uint64_t count = 0;
 
     LIST_FOREACH (g, &o->groups, link) {
-        count += !path || (g->is_listed && strcmp(g->path, path) == 0) ? g->owner.ties_count : 0;
+        count += !path || (g->is_listed && strcmp(g->path, path) == 0) ? g->owner.bindings_count : 0;
     }
     return count;
 }

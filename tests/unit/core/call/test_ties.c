@@ -58,10 +58,10 @@ static void note(struct owner *owner, const struct revocation *done)
 
 static void end(struct owner *owner)
 {
-    for (int ms = 0; owner->ties_count > 0 || owner->calls > 0; ms++) {
+    for (int ms = 0; owner->bindings_count > 0 || owner->calls > 0; ms++) {
         assert_true(ms < 6 * PATIENCE_MS);
         revocations_start(desk.socket, owner, note);
-        assert_true(desk.calls.ties.revoking <= REVOCATIONS_MAX);
+        assert_true(desk.calls.bindings.revoking <= REVOCATIONS_MAX);
         desk_run(1);
     }
     desk_run(200);
@@ -134,7 +134,7 @@ static void a_renewal_that_fails_loosens_the_tie_too(void **state)
     assert_int_not_equal(renew_by(NULL), 0);
     start(NULL, NATIVE_HOLD, (struct admin_request){.key = blob_copy("db", 2), .lease = 2});
     assert_int_not_equal(desk_failure(&c), 0);
-    assert_int_equal(first.ties_count, 0);
+    assert_int_equal(first.bindings_count, 0);
 }
 
 static void a_lease_that_another_member_renews_stays(void **state)
@@ -327,10 +327,10 @@ static void ties_of_ended_leases_are_freed(void **state)
         succeeds(desk.rig, submit(desk.rig, 1, revocation_of(desk.last_lease)));
         desk_until(state_leases(state_now()) == 0);
     }
-    assert_true(first.ties_count <= 2);
-    ties_sweep(&desk.calls.ties, state_now(), 2);
-    ties_sweep(&desk.calls.ties, state_now(), 2);
-    assert_int_equal(first.ties_count, 0);
+    assert_true(first.bindings_count <= 2);
+    bindings_sweep(&desk.calls.bindings, state_now(), 2);
+    bindings_sweep(&desk.calls.bindings, state_now(), 2);
+    assert_int_equal(first.bindings_count, 0);
 }
 
 int main(void)

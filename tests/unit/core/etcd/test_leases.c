@@ -353,7 +353,7 @@ static void each_lease_is_tied_to_the_owner_of_the_stream(void **state)
     feed(2);
     call_half_close(c.call);
     (void)desk_answer(&c);
-    assert_true(owner.ties_count == 2 && owner.calls == 0);
+    assert_true(owner.bindings_count == 2 && owner.calls == 0);
     revocations_start(desk.socket, &owner, ignore);
     open_stream();
     feed(1);
