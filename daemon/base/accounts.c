@@ -75,13 +75,13 @@ int accounts_group(const char *name, gid_t id, struct account *out)
 gid_t *accounts_groups_of(const struct account *user, uint32_t *count)
 {
     gid_t *groups = NULL;
-    int needed = 1, room;
+    int needed = 1, capacity;
 
     do {
-        room = needed;
+        capacity = needed;
         mem_free(groups);
-        groups = mem_zalloc((size_t)room * sizeof *groups);
-    } while (getgrouplist(user->name, user->group, groups, &needed) < 0 && needed > room);
+        groups = mem_zalloc((size_t)capacity * sizeof *groups);
+    } while (getgrouplist(user->name, user->group, groups, &needed) < 0 && needed > capacity);
     *count = (uint32_t)needed;
     return groups;
 }

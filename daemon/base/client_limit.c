@@ -9,10 +9,10 @@ enum {
     DESCRIPTORS_KEPT_MAX = 2048,
 };
 
-void client_limit_reach(struct client_limit *limit, const char *room, mono_ms now)
+void client_limit_reach(struct client_limit *limit, const char *module, mono_ms now)
 {
     if (now >= limit->reached_until) {
-        log_warning(room, "a limit is reached, so clients are refused",
+        log_warning(module, "a limit is reached, so clients are refused",
                     LOG_STR("limit", limit->name), LOG_U64("value", limit->value),
                     LOG_STR("do", limit->advice));
     }

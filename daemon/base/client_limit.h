@@ -15,7 +15,7 @@ struct client_limit {
 
 /* Records that the limit was reached. Logs a warning under the given module name, unless the limit
  * was already reached in the last minute. */
-void client_limit_reach(struct client_limit *limit, const char *room, mono_ms now);
+void client_limit_reach(struct client_limit *limit, const char *module, mono_ms now);
 
 /* Returns how many of the process's descriptors long-lived clients may use. The rest is kept for
  * members, files and commands. */

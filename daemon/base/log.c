@@ -220,7 +220,7 @@ static void put_fields(struct buf *line, struct jw *json, va_list args)
     }
 }
 
-static void format_line(struct buf *line, enum log_level level, const char *room,
+static void format_line(struct buf *line, enum log_level level, const char *module,
                         const char *message, va_list args)
 {
     struct jw j = jw_begin(line);
@@ -234,7 +234,7 @@ static void format_line(struct buf *line, enum log_level level, const char *room
         jw_object(&j, NULL);
         jw_str(&j, "time", when);
         jw_str(&j, "level", levels[level].name);
-        jw_str(&j, "room", room);
+        jw_str(&j, "room", module);
         jw_str(&j, "message", message);
         put_fields(line, &j, args);
         jw_object_end(&j);
@@ -242,7 +242,7 @@ static void format_line(struct buf *line, enum log_level level, const char *room
         if (!log_state.journal) {
             buf_printf(line, "%s %-7s ", when, levels[level].name);
         }
-        buf_printf(line, "%s: %s", room, message);
+        buf_printf(line, "%s: %s", module, message);
         put_fields(line, NULL, args);
     }
     buf_put_u8(line, '\n');
@@ -278,7 +278,7 @@ static bool report_dropped(const char *message, ...)
     return is_written;
 }
 
-void log_write(enum log_level level, const char *room, const char *message, ...)
+void log_write(enum log_level level, const char *module, const char *message, ...)
 {
     struct buf line = BUF_INIT;
     va_list args;
@@ -292,7 +292,7 @@ void log_write(enum log_level level, const char *room, const char *message, ...)
         va_end(args);
         return;
     }
-    format_line(&line, level, room, message, args);
+    format_line(&line, level, module, message, args);
     va_end(args);
     (void)pthread_mutex_lock(&sink.mutex);
     if (sink.dropped && report_dropped("lines are missing here: stderr did not accept them",

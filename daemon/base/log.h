@@ -63,7 +63,7 @@ const char *log_level_name(enum log_level level);
 
 /* Writes one log line. After the module name and the message come any number of struct log_field,
  * and LOG_END. Use the macros below. */
-void log_write(enum log_level level, const char *room, const char *message, ...);
+void log_write(enum log_level level, const char *module, const char *message, ...);
 
 #define log_error(...) log_write(LOG_ERROR, __VA_ARGS__, LOG_END)
 #define log_warning(...) log_write(LOG_WARNING, __VA_ARGS__, LOG_END)

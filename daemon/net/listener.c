@@ -53,7 +53,7 @@ static void listener_rest(struct listener *l, int error)
         l->kind->said = now;
         l->kind->is_short = true;
         log_error(
-            l->kind->room,
+            l->kind->module,
             "cannot accept connections: no descriptor is left; find the clients that hold them, "
             "or raise LimitNOFILE of the service",
             LOG_ERR(-error), LOG_U64("retry_ms", SHORTAGE_REST_MS));
@@ -71,7 +71,7 @@ void listener_accept(struct listener *l, int fd, int most)
         if (accepted >= 0) {
             if (l->kind->is_short) {
                 l->kind->is_short = false;
-                log_notice(l->kind->room, "accepting connections again");
+                log_notice(l->kind->module, "accepting connections again");
             }
             if (!l->cb(l->arg, accepted, (struct sockaddr *)&from)) {
                 return;
@@ -318,7 +318,7 @@ int listener_add(struct listener *l, int fd)
 int listener_new(struct event_base *base, const struct host_port *address, uint32_t user_timeout_ms,
                  listener_cb *cb, void *arg, struct listener **out)
 {
-    static struct listener_kind kind = {.room = "net", .backlog = LISTENER_BACKLOG};
+    static struct listener_kind kind = {.module = "net", .backlog = LISTENER_BACKLOG};
     int fds[LISTENER_SOCKETS_MAX] = {};
     int count = listener_bind(address, "[node] listen", user_timeout_ms, fds);
 

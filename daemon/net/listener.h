@@ -46,7 +46,7 @@ int listener_bind_udp(const struct host_port *address, const char *option,
 typedef bool listener_cb(void *arg, int fd, const struct sockaddr *from);
 
 struct listener_kind { /* listeners of one kind report a shortage of descriptors together */
-    const char *room;  /* the module name in log lines */
+    const char *module;  /* the module name in log lines */
     int backlog;
     mono_ms said;  /* when a shortage was last logged; 0: never */
     bool is_short; /* logged, and not reported as over yet */

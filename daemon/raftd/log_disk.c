@@ -28,7 +28,7 @@ static void log_space_change(const struct server *s, const struct store_space *s
 {
     const uint64_t free_bytes = space->low ? space->free_bytes : store_disk_free(s->store);
 
-    if (s->room == SERVER_ROOM_ENOUGH) {
+    if (s->space == SERVER_SPACE_ENOUGH) {
         log_notice("raftd", "the disk has space again", LOG_STR("path", space->path),
                    LOG_U64("free_bytes", free_bytes),
                    LOG_U64("log_reserve_bytes", space->log_bytes),
@@ -49,17 +49,17 @@ static void log_space_change(const struct server *s, const struct store_space *s
 
 /* Classifies the free space on the disk. The file system is usually asked only as often as the
  * problems are scanned. */
-static enum server_room room_of(const struct server *s, const struct store_space *space)
+static enum server_space space_level_of(const struct server *s, const struct store_space *space)
 {
     const uint64_t refill_bytes = space->wanted_bytes / 2; /* the amount that is reserved next */
 
     if (space->low) {
-        return SERVER_ROOM_NONE;
+        return SERVER_SPACE_NONE;
     }
-    if (s->room != SERVER_ROOM_NONE && s->now < s->problems.scan_at) {
-        return s->room;
+    if (s->space != SERVER_SPACE_NONE && s->now < s->problems.scan_at) {
+        return s->space;
     }
-    return store_disk_free(s->store) < refill_bytes ? SERVER_ROOM_RESERVE : SERVER_ROOM_ENOUGH;
+    return store_disk_free(s->store) < refill_bytes ? SERVER_SPACE_RESERVE : SERVER_SPACE_ENOUGH;
 }
 
 void raftd_space_turn(struct server *s)
@@ -75,9 +75,9 @@ void raftd_space_turn(struct server *s)
                                         .log_reserve_bytes = space.log_bytes,
                                         .log_kept_bytes = space.log_kept_bytes,
                                         .log_tail_bytes = space.log_tail_bytes});
-    const enum server_room room = room_of(s, &space);
-    if (room != s->room) {
-        s->room = room;
+    const enum server_space level = space_level_of(s, &space);
+    if (level != s->space) {
+        s->space = level;
         log_space_change(s, &space);
     }
 }

@@ -43,7 +43,7 @@ static bool fits_lmdb(const struct store_committer *r)
     uint64_t need = r->writing.need + r->gathering.need + r->need +
                     (uint64_t)2 * STORE_RESERVE_COMMIT_PAGES * r->writer.env->page;
 
-    return r->batch.entries_count == 0 || need <= store_writer_room(&r->writer);
+    return r->batch.entries_count == 0 || need <= store_writer_available(&r->writer);
 }
 
 /* Commits the current batch directly to LMDB, together with the tail. The batch takes a number that

@@ -262,7 +262,7 @@ bool store_reserve_covers(struct store_reserve *r, const struct store_need *need
     return covered;
 }
 
-uint64_t store_reserve_room(const struct store_reserve *r)
+uint64_t store_reserve_available(const struct store_reserve *r)
 {
     const struct measures m = measure(r);
 

@@ -59,7 +59,7 @@ struct store_need {       /* the most space that a commit takes */
 bool store_reserve_covers(struct store_reserve *r, const struct store_need *need, bool *news);
 /* Returns the bytes available for entries that are acknowledged before their LMDB commit: space
  * that is both reserved and within the map. */
-uint64_t store_reserve_room(const struct store_reserve *r);
+uint64_t store_reserve_available(const struct store_reserve *r);
 void store_reserve_get(const struct store_reserve *r, struct store_reserve_state *out);
 
 /* Returns the available bytes of the file system, as df(1) shows them, or UINT64_MAX if unknown. */

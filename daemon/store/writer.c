@@ -100,7 +100,7 @@ static int run(void *arg, const void *job)
     if (commit->presence) {
         store_presence_check_names(commit->presence);
     }
-    atomic_store(&w->room, store_reserve_room(&w->reserve));
+    atomic_store(&w->available_bytes, store_reserve_available(&w->reserve));
     atomic_store(&w->bytes, store_env_used(w->env, w->dbi));
     store_dirty_pages_free(w->env, need.bytes + need.pages_bytes);
     return code;
@@ -110,7 +110,7 @@ static uint32_t keep_space(struct store_writer *w, bool *news)
 {
     uint32_t again_ms = store_reserve_keep(&w->reserve, news);
 
-    atomic_store(&w->room, store_reserve_room(&w->reserve));
+    atomic_store(&w->available_bytes, store_reserve_available(&w->reserve));
     return again_ms;
 }
 
@@ -162,7 +162,7 @@ void store_writer_submit(struct store_writer *w, const struct store_commit *comm
     store_worker_submit(&w->worker, &w->commit);
 }
 
-uint64_t store_writer_room(const struct store_writer *w)
+uint64_t store_writer_available(const struct store_writer *w)
 {
-    return atomic_load(&w->room);
+    return atomic_load(&w->available_bytes);
 }

@@ -27,7 +27,7 @@ struct store_writer {
     struct store_reserve reserve;
     struct store_commit commit; /* being written */
     bool needs_reserve;         /* since the last commit, the reserve has not been filled up */
-    _Atomic uint64_t room;
+    _Atomic uint64_t available_bytes;
     _Atomic uint64_t bytes; /* store_env_used(), as of the last result or later */
 };
 
@@ -56,8 +56,8 @@ void store_writer_submit(struct store_writer *w, const struct store_commit *comm
 /* Adds the disk space for the batch's entries to `need`. */
 void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
                        struct store_need *need);
-/* Returns the reserved bytes available for new entries (store_reserve_room()), as of the last
+/* Returns the reserved bytes available for new entries (store_reserve_available()), as of the last
  * result or later. */
-uint64_t store_writer_room(const struct store_writer *w);
+uint64_t store_writer_available(const struct store_writer *w);
 
 #endif

@@ -45,9 +45,9 @@ static int fd;
 static unsigned lines; /* number of log lines */
 
 /* Replaces that of base/log: counts lines instead of printing them. */
-void log_write(enum log_level level, const char *room, const char *message, ...)
+void log_write(enum log_level level, const char *module, const char *message, ...)
 {
-    (void)room;
+    (void)module;
     rd_assert(level == LOG_ERROR && message);
     lines++;
 }

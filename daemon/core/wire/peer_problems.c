@@ -96,7 +96,7 @@ static void finding_encode(struct peer_finding *f, Raftd__Peer__Finding *m)
     m->detail = field_mended(f->detail, sizeof f->detail);
 }
 
-Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_t *room)
+Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_t *bytes_left)
 {
     if (!p->findings && !p->start_times && !p->services) {
         return NULL;
@@ -125,8 +125,8 @@ Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_
     }
     m->services = p->services ? services_encode(p->services, memory) : NULL;
     const size_t size = raftd__peer__problems__get_packed_size(m);
-    rd_assert(size <= *room);
-    *room -= size;
+    rd_assert(size <= *bytes_left);
+    *bytes_left -= size;
     return m;
 }
 

@@ -37,7 +37,7 @@ static void instance_status_encode(const struct application_entry *e, Raftd__Pee
     m->pid = e->status.pid;
 }
 
-Raftd__Peer__Row *peer_instances_encode(const struct blob *row, size_t *room)
+Raftd__Peer__Row *peer_instances_encode(const struct blob *row, size_t *bytes_left)
 {
     if (!row) {
         return NULL;
@@ -53,15 +53,15 @@ Raftd__Peer__Row *peer_instances_encode(const struct blob *row, size_t *room)
         instance_status_encode(instance_list_entry(row, i), &m->cells[i]);
     }
     const size_t size = raftd__peer__row__get_packed_size(&m->row);
-    if (size > *room) {
+    if (size > *bytes_left) {
         mem_free(m);
         return NULL;
     }
-    *room -= size;
+    *bytes_left -= size;
     return &m->row;
 }
 
-void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *room)
+void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *bytes_left)
 {
     enum { FIELD_BYTES = 6 }; /* tag, size, and growth of the two enclosing sizes */
     struct instances_memory *m = (void *)message;
@@ -72,10 +72,10 @@ void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row,
 
         bytes.size = 0;
         instance_encode(facts, &bytes);
-        if ((facts->state || facts->cause.code) && bytes.size + FIELD_BYTES <= *room) {
+        if ((facts->state || facts->cause.code) && bytes.size + FIELD_BYTES <= *bytes_left) {
             memcpy(m->facts[i], bytes.data, bytes.size);
             m->cells[i].facts = field_view(m->facts[i], bytes.size);
-            *room -= bytes.size + FIELD_BYTES;
+            *bytes_left -= bytes.size + FIELD_BYTES;
         }
     }
     buf_done(&bytes);

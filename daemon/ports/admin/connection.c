@@ -200,7 +200,7 @@ void admin_visit_applications(struct admin *a, void (*visit)(void *server, struc
 
 static int open_listener(struct admin *a, const struct admin_config *config)
 {
-    static struct listener_kind kind = {.room = "admin", .backlog = ADMIN_BACKLOG};
+    static struct listener_kind kind = {.module = "admin", .backlog = ADMIN_BACKLOG};
     const struct unix_socket_config local = {
         .option = "[admin] socket", .path = config->socket_path, .mode = config->mode};
     int fd = -1;

@@ -185,7 +185,7 @@ int http_server_open(struct event_base *base, const struct http_server_config *c
                      struct http_server **out)
 {
     /* shared by both ports */
-    static struct listener_kind kind = {.room = "http", .backlog = BACKLOG};
+    static struct listener_kind kind = {.module = "http", .backlog = BACKLOG};
     struct http_server *h = mem_zalloc(sizeof *h);
 
     h->base = base;

@@ -54,7 +54,7 @@ static bool admit_sidecar(struct monitor_call *call)
         call->sidecar = ops->begin_sidecar(ops->server, is_named ? buf_str(&name) : NULL);
         is_admitted = call->sidecar != NULL;
         if (!is_admitted) {
-            monitor_reply_error(call, 503, -RD_ETOO_LARGE, APPLICATION_NO_ROOM);
+            monitor_reply_error(call, 503, -RD_ETOO_LARGE, APPLICATION_TOO_MANY_NAMES);
         }
     }
     buf_done(&name);

@@ -502,7 +502,7 @@ struct owners *owners_open(struct frontend *frontend)
     return o;
 }
 
-void owners_make_room(struct owners *o, uint32_t sidecars, uint64_t descriptors)
+void owners_set_limits(struct owners *o, uint32_t sidecars, uint64_t descriptors)
 {
     o->sidecars = sidecars;
     o->descriptors = client_limit_descriptors(descriptors);

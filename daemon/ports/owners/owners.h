@@ -35,7 +35,7 @@ struct owners *owners_open(struct frontend *frontend);
 void owners_close(struct owners *o);
 /* Sets how many groups may be watched, from the limit of sidecars and the process's limit of open
  * files. */
-void owners_make_room(struct owners *o, uint32_t sidecars, uint64_t descriptors);
+void owners_set_limits(struct owners *o, uint32_t sidecars, uint64_t descriptors);
 /* Returns an upper bound for the descriptors that the watched groups use now. */
 uint64_t owners_descriptors(const struct owners *o);
 /* Sets the groups of [api] lease_cgroup. Each path begins with a slash, and is copied. */

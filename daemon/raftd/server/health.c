@@ -25,7 +25,7 @@ void server_health_commit(struct server *s, uint64_t took_ms)
 enum peer_disk server_disk(const struct server *s)
 {
     return s->stalled || server_files_status(s) >= STORE_LOG_DAMAGED ? PEER_DISK_STALLED
-           : s->room != SERVER_ROOM_ENOUGH                            ? PEER_DISK_LOW
+           : s->space != SERVER_SPACE_ENOUGH                            ? PEER_DISK_LOW
            : s->now < s->health.slow_until                            ? PEER_DISK_SLOW
                                                                       : PEER_DISK_OK;
 }

@@ -131,10 +131,10 @@ struct server_backup { /* backup_result.c. Times are since 1970, and 0 is none *
 };
 
 /* How much free space the disk has. */
-enum server_room {
-    SERVER_ROOM_ENOUGH,
-    SERVER_ROOM_RESERVE, /* only the reserve is left */
-    SERVER_ROOM_NONE,    /* a commit could not refill the reserve */
+enum server_space {
+    SERVER_SPACE_ENOUGH,
+    SERVER_SPACE_RESERVE, /* only the reserve is left */
+    SERVER_SPACE_NONE,    /* a commit could not refill the reserve */
 };
 
 struct server_health {
@@ -220,7 +220,7 @@ struct server {
     char bound[256]; /* the numeric address of the members' port */
     bool only_local; /* `bound` is a loopback address, although other hosts have to reach it */
     bool log_full;   /* the warning about a full log was logged */
-    enum server_room room; /* as it was logged last */
+    enum server_space space; /* as it was logged last */
     mono_ms unbelieved_at; /* when an impossible message was last logged; 0: never */
 
     struct store_applied mark; /* the log position and digest of the rows on disk, at the start */

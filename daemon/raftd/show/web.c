@@ -29,7 +29,7 @@ static size_t check(const struct server *s, const struct node_public *p, const c
                                                               : NULL;
     why[CHECK_DISK] = server_files_status(s) >= STORE_LOG_DAMAGED ? "the log is lost or damaged"
                       : s->stalled                                 ? "a log commit is overdue"
-                      : s->room == SERVER_ROOM_NONE                ? "space is low"
+                      : s->space == SERVER_SPACE_NONE                ? "space is low"
                                                                    : NULL;
     why[CHECK_RUNNING] = s->stop_wanted ? "this raftd is stopping" : NULL;
     while (first < CHECKS && !why[first]) {

@@ -284,7 +284,7 @@ static void log_renewals(struct node *n)
     if (payload->size == 1) {
         return;
     }
-    if (!proposals_have_room(n, payload->size)) {
+    if (!proposals_have_space(n, payload->size)) {
         payload->size = 0;
         buf_put_u8(payload, STOPWATCH_GIVEN_UP);
     }
@@ -316,7 +316,7 @@ static void log_readings(struct node *n)
     }
     payload->size = 0;
     l->unread = stopwatches_put_readings(n, l->unread, payload);
-    if (payload->size > 0 && proposals_have_room(n, payload->size)) {
+    if (payload->size > 0 && proposals_have_space(n, payload->size)) {
         propose_noop(n, payload);
     }
     if (l->unread == 0) {

@@ -23,7 +23,7 @@ struct proposals {
 int proposals_add(struct node *n, const struct request_id *id, const struct blob *txn,
                   raft_term term);
 /* Returns true if the log and the disk have space for an entry of this size that adds no key. */
-bool proposals_have_room(const struct node *n, size_t size);
+bool proposals_have_space(const struct node *n, size_t size);
 void proposals_on_forward(struct node *n, raft_id from, struct peer_forward *f);
 void proposals_saved(struct node *n, const struct raft_save *save);
 void proposals_applied(struct node *n, const struct raft_entry *e, const struct state_command *c,
