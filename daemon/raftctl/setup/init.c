@@ -24,10 +24,10 @@
 
 struct init {
     const struct invocation *inv;
-    struct site *site;
+    struct host_files *host;
     struct host_port own;
     char address[UNITS_ADDRESS_SIZE];
-    struct site_node node;
+    struct setup_node node;
     const char *ca_key_path;
     bool keeps_ca; /* the CA of an interrupted command is reused */
     struct buf ca, ca_key, cert, key;
@@ -55,7 +55,7 @@ static int check_arguments(const struct invocation *inv, struct ctl_error *e)
 
 /* Returns the port from the configuration, or the default port. It is used if --advertise has no
  * port. */
-static uint16_t configured_port(const struct site *s)
+static uint16_t configured_port(const struct host_files *s)
 {
     struct host_port set;
 
@@ -68,11 +68,11 @@ static uint16_t configured_port(const struct site *s)
 
 static void choose_node(struct init *i)
 {
-    const struct site *s = i->site;
+    const struct host_files *s = i->host;
 
     rd_assert(endpoint_parse(i->inv->text[OPT_ADVERTISE], configured_port(s), &i->own) == 0);
     endpoint_text(&i->own, i->address);
-    i->node = (struct site_node){.cluster = i->inv->text[OPT_NAME],
+    i->node = (struct setup_node){.cluster = i->inv->text[OPT_NAME],
                                  .id = s->id,
                                  .address = i->address,
                                  .source = "the command has",
@@ -80,7 +80,7 @@ static void choose_node(struct init *i)
     if (i->node.id == 0) {
         i->node.id = invitation_draw_id();
     }
-    i->ca_key_path = i->inv->set[OPT_CA_KEY] ? i->inv->text[OPT_CA_KEY] : s->files[SITE_CA_KEY];
+    i->ca_key_path = i->inv->set[OPT_CA_KEY] ? i->inv->text[OPT_CA_KEY] : s->files[HOST_CA_KEY];
 }
 
 /* ---- What the host has ---- */
@@ -89,36 +89,36 @@ static void choose_node(struct init *i)
  * create, ignoring the address. */
 static bool is_same_founder(const struct init *i)
 {
-    const struct site *s = i->site;
+    const struct host_files *s = i->host;
 
     return s->has_tls && s->data.id == s->id &&
            strcmp(plan_get(&s->plan, "cluster", "name", TYPED_TEXT).value, i->node.cluster) == 0 &&
-           site_has(s, SITE_CERT) && site_has(s, SITE_KEY);
+           host_files_has(s, HOST_CERT) && host_files_has(s, HOST_KEY);
 }
 
 static bool is_same_node(const struct init *i)
 {
     return is_same_founder(i) &&
-           units_same_address(plan_get(&i->site->plan, "node", "advertise", TYPED_WORD).value,
+           units_same_address(plan_get(&i->host->plan, "node", "advertise", TYPED_WORD).value,
                               i->address);
 }
 
 /* Fails if the host already has a key or a certificate, or an interrupted `join`. This prevents a
  * second cluster with the same certificates after a lost disk. */
-static int check_identity(const struct site *s, struct ctl_error *e)
+static int check_identity(const struct host_files *s, struct ctl_error *e)
 {
     struct buf start = BUF_INIT;
     int code = 0;
 
-    if (site_was_joining(s)) {
+    if (host_files_was_joining(s)) {
         return ctl_fail(e, -RD_ENOT_EMPTY,
                         "raftctl join was interrupted on this host: repeat it. To found a new "
                         "cluster instead, move %s/tls away, and repeat this command",
                         s->dir);
     }
     next_step_put_start(s, &start);
-    for (size_t f = SITE_KEY; code == 0 && !s->is_unfinished && f <= SITE_CA; f++) {
-        if (site_has(s, (enum site_file)f)) {
+    for (size_t f = HOST_KEY; code == 0 && !s->is_unfinished && f <= HOST_CA; f++) {
+        if (host_files_has(s, (enum host_file)f)) {
             code = ctl_fail(e, -RD_EALREADY_MEMBER,
                             "%s exists, so this host is set up for a cluster already. If it has "
                             "run raftctl join, start it: %s. If it has lost its data, invite it "
@@ -137,10 +137,10 @@ static int check_identity(const struct site *s, struct ctl_error *e)
  * a key that was left behind always has its certificate. */
 static int open_ca(struct init *i, struct ca **out, struct ctl_error *e)
 {
-    const struct site *s = i->site;
-    const struct ca_files files = {.ca = s->files[SITE_CA], .key = i->ca_key_path};
+    const struct host_files *s = i->host;
+    const struct ca_files files = {.ca = s->files[HOST_CA], .key = i->ca_key_path};
 
-    if (site_uses(s, i->ca_key_path)) {
+    if (host_files_uses(s, i->ca_key_path)) {
         return ctl_fail(e, -RD_EUSAGE, "--ca-key: raftd uses %s. Name a file elsewhere",
                         i->ca_key_path);
     }
@@ -157,14 +157,14 @@ static int open_ca(struct init *i, struct ca **out, struct ctl_error *e)
     ca_warn_of_clock("init");
     code = code ? code : ca_create(i->node.cluster, &i->ca, &i->ca_key, e);
     return code ? code
-                : ca_from_pem(&i->ca, s->files[SITE_CA], &i->ca_key, i->ca_key_path, out, e);
+                : ca_from_pem(&i->ca, s->files[HOST_CA], &i->ca_key, i->ca_key_path, out, e);
 }
 
 static int issue(struct init *i, struct ctl_error *e)
 {
     const struct ca_request request = {.cluster = i->node.cluster,
                                               .id = i->node.id,
-                                              .name = i->site->plan.config.node_name,
+                                              .name = i->host->plan.config.node_name,
                                               .address = i->address,
                                               .hosts = i->inv->text[OPT_HOST],
                                               .days = (uint32_t)i->inv->number[OPT_DAYS]};
@@ -184,19 +184,19 @@ static int write_all(struct init *i, struct ctl_error *e)
 {
     const struct place_content ca_key = {
         .bytes = &i->ca_key, .permissions = {geteuid(), getegid(), 0600}, .is_new = true};
-    struct site *s = i->site;
-    int code = site_begin(s, "init", e);
+    struct host_files *s = i->host;
+    int code = host_files_begin(s, "init", e);
 
     if (!i->keeps_ca) {
-        code = code ? code : site_write(s, SITE_CA, &i->ca, e);
+        code = code ? code : host_files_write(s, HOST_CA, &i->ca, e);
         code = code ? code : place_write(i->ca_key_path, &ca_key, e);
     }
-    code = code ? code : site_write(s, SITE_KEY, &i->key, e);
-    code = code ? code : site_write(s, SITE_CERT, &i->cert, e);
-    code = code ? code : site_write_settings(s, e);
+    code = code ? code : host_files_write(s, HOST_KEY, &i->key, e);
+    code = code ? code : host_files_write(s, HOST_CERT, &i->cert, e);
+    code = code ? code : host_files_write_settings(s, e);
     code =
-        code ? code : node_data_found(s->data_dir, i->node.id, i->site->plan.config.advertise, e);
-    return code ? code : site_end(s, e);
+        code ? code : node_data_found(s->data_dir, i->node.id, i->host->plan.config.advertise, e);
+    return code ? code : host_files_end(s, e);
 }
 
 #define CORRECT_ADDRESS                                                                            \
@@ -207,10 +207,10 @@ static int write_all(struct init *i, struct ctl_error *e)
  * keeps its data and its identity. */
 static int check_address(const struct init *i, struct ctl_error *e)
 {
-    const struct site *s = i->site;
+    const struct host_files *s = i->host;
     const struct setting old = plan_get(&s->plan, "node", "advertise", TYPED_WORD);
 
-    if (!site_is_member(s) || !is_same_founder(i) || units_same_address(old.value, i->address)) {
+    if (!host_files_is_member(s) || !is_same_founder(i) || units_same_address(old.value, i->address)) {
         return 0;
     }
     return ctl_fail(e, -RD_EALREADY_MEMBER,
@@ -223,14 +223,14 @@ static int check_address(const struct init *i, struct ctl_error *e)
  * changes a member's certificate. */
 static int check_hosts(struct init *i, struct ctl_error *e)
 {
-    const struct site *s = i->site;
+    const struct host_files *s = i->host;
     const char *list = i->inv->text[OPT_HOST];
     char host[UNITS_HOST_SIZE];
 
     if (!i->inv->set[OPT_HOST] || s->data.kind != DATA_MEMBER) {
         return 0;
     }
-    int code = site_read(s->files[SITE_CERT], &i->cert, NULL, e);
+    int code = host_files_read(s->files[HOST_CERT], &i->cert, NULL, e);
     for (; code == 0 && *(list += strspn(list, ", ")); list += strcspn(list, ", ")) {
         const int size = (int)strcspn(list, ", ");
 
@@ -251,17 +251,17 @@ static int check_hosts(struct init *i, struct ctl_error *e)
 static int check_callers(struct ctl *ctl, const struct init *i, bool has_stopped_raftd,
                          struct ctl_error *e)
 {
-    const struct config *c = &i->site->plan.config;
+    const struct config *c = &i->host->plan.config;
     const int code = i->inv->set[OPT_FORCE] ? 0 : callers_listen(ctl, &c->listen, c->advertise, e);
 
-    return code && has_stopped_raftd ? ctl_fail(e, code, "%s" SITE_STOPPED, e->message) : code;
+    return code && has_stopped_raftd ? ctl_fail(e, code, "%s" HOST_RAFTD_STOPPED, e->message) : code;
 }
 
 /* Warns if the node has a name that `invite` would reject. That is no error, because it may be the
  * host name. */
 static void warn_of_name(const struct init *i)
 {
-    const char *name = i->site->plan.config.node_name;
+    const char *name = i->host->plan.config.node_name;
     const char *mistaken = member_name_mistaken_for(name);
 
     if (mistaken || !invitation_is_plain(name)) {
@@ -269,20 +269,20 @@ static void warn_of_name(const struct init *i)
                  "the name of this node, '%s', %s%s. Call the member by its id, %" PRIu32
                  ", or set another name, such as web1, in [node] of %s",
                  name, mistaken ? "looks like " : "cannot be written into an invitation",
-                 mistaken ? mistaken : "", i->node.id, i->site->config);
+                 mistaken ? mistaken : "", i->node.id, i->host->config);
     }
 }
 
 static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
-    const bool was_running = i->site->data.is_running;
+    const bool was_running = i->host->data.is_running;
     int code = check_address(i, e);
 
-    code = code ? code : site_check_data(i->site, e);
-    code = code ? code : check_identity(i->site, e);
-    code = code ? code : site_plan(i->site, &i->node, e);
+    code = code ? code : host_files_check_data(i->host, e);
+    code = code ? code : check_identity(i->host, e);
+    code = code ? code : host_files_plan(i->host, &i->node, e);
     code = code ? code : issue(i, e);
-    code = code ? code : site_stop_idle(ctl, i->site, e);
+    code = code ? code : host_files_stop_idle(ctl, i->host, e);
     code = code ? code : check_callers(ctl, i, was_running, e);
     code = code ? code : write_all(i, e);
     if (code == 0) {
@@ -292,17 +292,17 @@ static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
         ctl_note(ctl,
                  "%s is not an address of this host. Unless a router forwards it here, the other "
                  "members will not reach this node. If it is a mistake, " CORRECT_ADDRESS,
-                 i->own.host, i->site->config, i->node.id);
+                 i->own.host, i->host->config, i->node.id);
     }
     return code;
 }
 
-static int init_site(struct ctl *ctl, struct init *i, struct ctl_error *e)
+static int init_host(struct ctl *ctl, struct init *i, struct ctl_error *e)
 {
-    const struct site *s = i->site;
+    const struct host_files *s = i->host;
 
     choose_node(i);
-    const bool is_done = site_is_member(s) && is_same_node(i);
+    const bool is_done = host_files_is_member(s) && is_same_node(i);
     const int code = is_done ? check_hosts(i, e) : prepare(ctl, i, e);
     /* The operator may keep the CA's key on another host. */
     const char *ca_key = access(i->ca_key_path, F_OK) ? NULL : i->ca_key_path;
@@ -328,9 +328,9 @@ int init_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     if (code) {
         return code;
     }
-    code = site_open(ctl, inv, &i.site, e);
-    code = code ? code : init_site(ctl, &i, e);
-    site_close(i.site);
+    code = host_files_open(ctl, inv, &i.host, e);
+    code = code ? code : init_host(ctl, &i, e);
+    host_files_close(i.host);
     secret_done(&i.ca_key);
     secret_done(&i.key);
     buf_done(&i.ca);

@@ -24,8 +24,8 @@ struct join {
     const struct invitation *in;
     bool force;
     bool is_unanswered; /* no member has answered */
-    struct site *site;
-    struct site_node node;
+    struct host_files *host;
+    struct setup_node node;
     struct buf cert, ca; /* the host's present files; empty if missing */
 };
 
@@ -44,7 +44,7 @@ static uint32_t certified_id(const struct join *j)
  * for the same member. */
 static bool is_prepared(const struct join *j)
 {
-    const struct site *s = j->site;
+    const struct host_files *s = j->host;
 
     return s->has_tls && s->id == j->in->id && certified_id(j) == s->id &&
            (s->data.id == 0 || s->data.id == s->id) &&
@@ -59,9 +59,9 @@ static bool has_equal_files(const struct join *j)
     struct buf key = BUF_INIT, text = BUF_INIT;
     const struct pem_node own = {&j->cert, &key, &j->ca, j->in->cluster, j->in->id};
     struct ctl_error ignored;
-    const bool has = site_read(j->site->files[SITE_KEY], &key, NULL, &ignored) == 0 &&
+    const bool has = host_files_read(j->host->files[HOST_KEY], &key, NULL, &ignored) == 0 &&
                      pem_is_usable(&own, &ignored) &&
-                     site_has_bytes(j->site->files[SITE_CA], &j->in->ca) &&
+                     host_files_has_bytes(j->host->files[HOST_CA], &j->in->ca) &&
                      certificate_check_time(&j->cert, &ignored) == 0 &&
                      !certificate_lost_hosts(&j->cert, &j->in->cert, &text) &&
                      !certificate_lost_hosts(&j->in->cert, &j->cert, &text);
@@ -75,13 +75,13 @@ static bool has_equal_files(const struct join *j)
  * invitation that differs replaces the files, unless raftd already uses them. */
 static bool is_up_to_date(const struct join *j)
 {
-    const struct site *s = j->site;
+    const struct host_files *s = j->host;
 
     return (s->data.kind == DATA_NONE || s->data.kind == DATA_UNUSED) && !s->is_unfinished &&
            is_prepared(j) &&
            (s->data.is_running || has_equal_files(j) ||
-            (site_has_bytes(j->site->files[SITE_CERT], &j->in->cert) &&
-             site_has_bytes(j->site->files[SITE_KEY], &j->in->key)));
+            (host_files_has_bytes(j->host->files[HOST_CERT], &j->in->cert) &&
+             host_files_has_bytes(j->host->files[HOST_KEY], &j->in->key)));
 }
 
 /* Fails if the host has joined, but its certificate lacks a host name of the invitation. Only a
@@ -106,7 +106,7 @@ static int check_joined(const struct join *j, struct ctl_error *e)
  * other voters, this host may have the real data while the inviting host has lost its own, so no
  * command that deletes anything is offered. The exception is an invitation from its own cluster,
  * which gives out the name or the address only after it has removed this node. */
-static void put_way_out(const struct site *s, bool is_same, struct buf *out)
+static void put_way_out(const struct host_files *s, bool is_same, struct buf *out)
 {
     if (is_same && s->data.other_voters) {
         next_step_put_reset(s,
@@ -128,12 +128,12 @@ static void put_way_out(const struct site *s, bool is_same, struct buf *out)
 
 static int check_data(const struct join *j, struct ctl_error *e)
 {
-    const struct site *s = j->site;
+    const struct host_files *s = j->host;
     const struct setting cluster = plan_get(&s->plan, "cluster", "name", TYPED_TEXT);
     struct buf reset = BUF_INIT;
 
     if (s->data.kind != DATA_MEMBER && (s->data.kind != DATA_FOUNDED || s->is_unfinished)) {
-        return site_check_data(s, e);
+        return host_files_check_data(s, e);
     }
     const bool is_same = certified_id(j) != 0;
     /* An invitation for another host is no reason to delete anything here. */
@@ -153,7 +153,7 @@ static int check_data(const struct join *j, struct ctl_error *e)
     return code;
 }
 
-static bool was_reset(const struct site *s)
+static bool was_reset(const struct host_files *s)
 {
     return s->data.kind == DATA_UNUSED && s->data.id == s->id;
 }
@@ -162,7 +162,7 @@ static bool was_reset(const struct site *s)
  * overwritten: its cluster can sign another certificate for it, or the operator has reset it. */
 static bool has_former_node(const struct join *j)
 {
-    const struct site *s = j->site;
+    const struct host_files *s = j->host;
 
     return s->has_tls && (s->is_unfinished || certified_id(j) || (was_reset(s) && j->cert.size));
 }
@@ -174,12 +174,12 @@ static bool has_other_ca(const struct join *j)
 
 static int check_files(const struct join *j, struct ctl_error *e)
 {
-    const struct site *s = j->site;
-    const enum site_file found = site_has(s, SITE_CERT)  ? SITE_CERT
-                                 : site_has(s, SITE_KEY) ? SITE_KEY
-                                                         : SITE_CA;
+    const struct host_files *s = j->host;
+    const enum host_file found = host_files_has(s, HOST_CERT)  ? HOST_CERT
+                                 : host_files_has(s, HOST_KEY) ? HOST_KEY
+                                                         : HOST_CA;
 
-    if (s->is_unfinished || j->node.replaces || (found == SITE_CA && !has_other_ca(j))) {
+    if (s->is_unfinished || j->node.replaces || (found == HOST_CA && !has_other_ca(j))) {
         return 0;
     }
     return ctl_fail(
@@ -214,13 +214,13 @@ static int check_host(const struct join *j, struct ctl_error *e)
  * invitation, or to a member whose disk is missing. */
 static int check_former_invitation(const struct join *j, struct ctl_error *e)
 {
-    const struct site *s = j->site;
+    const struct host_files *s = j->host;
     struct invitation former = *j->in;
     struct buf key = BUF_INIT;
 
     former.id = certified_id(j);
     if (s->is_unfinished || former.id == 0 || former.id == j->in->id ||
-        site_read(s->files[SITE_KEY], &key, NULL, e)) {
+        host_files_read(s->files[HOST_KEY], &key, NULL, e)) {
         secret_done(&key);
         return 0;
     }
@@ -291,7 +291,7 @@ static void plan_shared(const struct join *j)
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct setting own =
-            plan_get(&j->site->plan, rows[i].section, rows[i].key, TYPED_WORD);
+            plan_get(&j->host->plan, rows[i].section, rows[i].key, TYPED_WORD);
         uint64_t value = 0;
         char text[32];
 
@@ -299,7 +299,7 @@ static void plan_shared(const struct join *j)
             continue;
         }
         rows[i].write(rows[i].value, text, sizeof text);
-        plan_offer(&j->site->plan, rows[i].section, rows[i].key, text);
+        plan_offer(&j->host->plan, rows[i].section, rows[i].key, text);
         if (rows[i].read(own.value, &value) == 0 && value != rows[i].value) {
             ctl_note(j->ctl,
                      "[%s] %s stays %s, but the cluster has %s: make it the same on all nodes",
@@ -315,33 +315,33 @@ static int set_aside(const struct join *j, struct ctl_error *e)
     const bool is_all = has_other_ca(j);
     int code = 0;
 
-    for (size_t f = is_all ? SITE_CA_KEY : SITE_CA; code == 0 && f <= SITE_CA; f++) {
-        code = place_set_aside(j->site->files[f], ASIDE, e);
+    for (size_t f = is_all ? HOST_CA_KEY : HOST_CA; code == 0 && f <= HOST_CA; f++) {
+        code = place_set_aside(j->host->files[f], ASIDE, e);
     }
     if (code == 0 && is_all) {
         ctl_note(j->ctl, "the files of the earlier cluster are kept as %s/tls/*" ASIDE "*",
-                 j->site->dir);
+                 j->host->dir);
     } else if (code == 0) {
         ctl_note(j->ctl,
                  "the invitation has other CAs; those of this host are kept as %s" ASIDE "*",
-                 j->site->files[SITE_CA]);
+                 j->host->files[HOST_CA]);
     }
     return code;
 }
 
 static int write_all(const struct join *j, struct ctl_error *e)
 {
-    struct site *s = j->site;
-    int code = site_begin(s, "join", e);
+    struct host_files *s = j->host;
+    int code = host_files_begin(s, "join", e);
 
-    code = code || !j->ca.size || site_has_bytes(j->site->files[SITE_CA], &j->in->ca)
+    code = code || !j->ca.size || host_files_has_bytes(j->host->files[HOST_CA], &j->in->ca)
                ? code
                : set_aside(j, e);
-    code = code ? code : site_write(s, SITE_CA, &j->in->ca, e);
-    code = code ? code : site_write(s, SITE_KEY, &j->in->key, e);
-    code = code ? code : site_write(s, SITE_CERT, &j->in->cert, e);
-    code = code ? code : site_write_settings(s, e);
-    return code ? code : site_end(s, e);
+    code = code ? code : host_files_write(s, HOST_CA, &j->in->ca, e);
+    code = code ? code : host_files_write(s, HOST_KEY, &j->in->key, e);
+    code = code ? code : host_files_write(s, HOST_CERT, &j->in->cert, e);
+    code = code ? code : host_files_write_settings(s, e);
+    return code ? code : host_files_end(s, e);
 }
 
 /* ---- The command ---- */
@@ -356,11 +356,11 @@ static int prepare(struct join *j, struct ctl_error *e)
     code = code ? code : check_files(j, e);
     if (code == 0) {
         plan_shared(j);
-        code = site_plan(j->site, &j->node, e);
+        code = host_files_plan(j->host, &j->node, e);
     }
     code = code ? code : ask_cluster(j, !j->force, e);
     code = code ? code : check_former_invitation(j, e);
-    code = code ? code : site_stop_idle(j->ctl, j->site, e);
+    code = code ? code : host_files_stop_idle(j->ctl, j->host, e);
     return code ? code : write_all(j, e);
 }
 
@@ -368,24 +368,24 @@ static int prepare(struct join *j, struct ctl_error *e)
  * leader has meanwhile admitted this host's raftd. */
 static int confirm(struct join *j, struct ctl_error *e)
 {
-    struct site *s = j->site;
+    struct host_files *s = j->host;
     struct ctl_error ignored;
     const int code = ask_cluster(j, false, e);
 
     if (code == -RD_EALREADY_MEMBER && s->data.is_running &&
-        node_data_inspect(j->ctl, s->data_dir, &s->data, &ignored) == 0 && site_is_member(s)) {
+        node_data_inspect(j->ctl, s->data_dir, &s->data, &ignored) == 0 && host_files_is_member(s)) {
         return 0;
     }
     return code;
 }
 
-static int join_site(struct join *j, struct ctl_error *e)
+static int join_host(struct join *j, struct ctl_error *e)
 {
-    const struct site *s = j->site;
+    const struct host_files *s = j->host;
 
-    (void)site_read(s->files[SITE_CERT], &j->cert, NULL, e);
-    (void)site_read(s->files[SITE_CA], &j->ca, NULL, e);
-    const bool has_joined = site_is_member(s) && is_prepared(j);
+    (void)host_files_read(s->files[HOST_CERT], &j->cert, NULL, e);
+    (void)host_files_read(s->files[HOST_CA], &j->ca, NULL, e);
+    const bool has_joined = host_files_is_member(s) && is_prepared(j);
     const struct next_step next = {&j->node, !has_joined && !is_up_to_date(j), NULL};
     int code;
 
@@ -413,10 +413,10 @@ static int take_invitation(struct ctl *ctl, const struct invocation *inv,
                               .name = in->name,
                               .address = in->address,
                               .source = "the invitation has"}};
-    int code = site_open(ctl, inv, &j.site, e);
+    int code = host_files_open(ctl, inv, &j.host, e);
 
-    code = code ? code : join_site(&j, e);
-    site_close(j.site);
+    code = code ? code : join_host(&j, e);
+    host_files_close(j.host);
     return code;
 }
 

@@ -10,14 +10,14 @@
 #include "client/output.h"
 #include "raftctl/data/service.h"
 
-static void put_config(const struct site *s, struct buf *out)
+static void put_config(const struct host_files *s, struct buf *out)
 {
     if (!s->is_default) {
         buf_printf(out, " --config %s", shell_path(s->config).text);
     }
 }
 
-void next_step_put_start(const struct site *s, struct buf *out)
+void next_step_put_start(const struct host_files *s, struct buf *out)
 {
     if (s->is_service) {
         buf_put_str(out, SERVICE_START);
@@ -30,7 +30,7 @@ void next_step_put_start(const struct site *s, struct buf *out)
     put_config(s, out);
 }
 
-void next_step_put_reset(const struct site *s, const char *lead_in, struct buf *out)
+void next_step_put_reset(const struct host_files *s, const char *lead_in, struct buf *out)
 {
     const bool is_removed = s->data.kind == DATA_REMOVED;
 
@@ -45,7 +45,7 @@ void next_step_put_reset(const struct site *s, const char *lead_in, struct buf *
     buf_put_str(out, "`. Then repeat the command");
 }
 
-static void put_json(const struct site *s, const struct next_step *n, struct buf *out)
+static void put_json(const struct host_files *s, const struct next_step *n, struct buf *out)
 {
     struct jw j = jw_open(out);
     struct buf start = BUF_INIT;
@@ -64,7 +64,7 @@ static void put_json(const struct site *s, const struct next_step *n, struct buf
     buf_done(&start);
 }
 
-static void put_steps(const struct site *s, const struct next_step *n, struct buf *out)
+static void put_steps(const struct host_files *s, const struct next_step *n, struct buf *out)
 {
     if (!s->data.is_running) {
         buf_put_str(out, "\nStart raftd:    ");
@@ -77,13 +77,13 @@ static void put_steps(const struct site *s, const struct next_step *n, struct bu
     if (n->ca_key) {
         buf_put_str(out, "\nAdd a host:     raftctl invite NAME HOST[:PORT]");
         put_config(s, out);
-        if (strcmp(n->ca_key, s->files[SITE_CA_KEY]) != 0) {
+        if (strcmp(n->ca_key, s->files[HOST_CA_KEY]) != 0) {
             buf_printf(out, " --ca-key %s", shell_path(n->ca_key).text);
         }
     }
 }
 
-static void put_text(const struct site *s, const struct next_step *n, struct buf *out)
+static void put_text(const struct host_files *s, const struct next_step *n, struct buf *out)
 {
     const bool is_member = !n->is_changed && s->data.kind == DATA_MEMBER;
     const struct setting written = plan_get(&s->plan, "node", "name", TYPED_TEXT);
@@ -112,7 +112,7 @@ static void put_text(const struct site *s, const struct next_step *n, struct buf
     put_steps(s, n, out);
 }
 
-int next_step_print(const struct ctl *ctl, const struct site *s, const struct next_step *n,
+int next_step_print(const struct ctl *ctl, const struct host_files *s, const struct next_step *n,
                     struct ctl_error *e)
 {
     struct buf out = BUF_INIT;

@@ -113,9 +113,9 @@ static int read_files(struct renewal *r, struct ctl_error *e)
                         "of their own, set ca in [tls] to it, and repeat the command",
                         c->tls_ca);
     }
-    (void)site_read(c->tls_cert, &r->cert, NULL, e);
-    (void)site_read(c->tls_key, &r->key, &r->key_status, e);
-    return site_read(c->tls_ca, &r->ca, NULL, e);
+    (void)host_files_read(c->tls_cert, &r->cert, NULL, e);
+    (void)host_files_read(c->tls_key, &r->key, &r->key_status, e);
+    return host_files_read(c->tls_ca, &r->ca, NULL, e);
 }
 
 static int check_certificate(const struct renewal *r, struct ctl_error *e)
@@ -186,7 +186,7 @@ static bool checks_others(const struct renewal *r)
 static int switch_on(const struct renewal *r, struct ctl_error *e)
 {
     const char *socket = r->ctl->socket;
-    struct site *site = NULL;
+    struct host_files *host = NULL;
     int code = check_address(r, e);
 
     code = code ? code : certificate_check_time(&r->in->cert, e);
@@ -194,9 +194,9 @@ static int switch_on(const struct renewal *r, struct ctl_error *e)
     if (code) {
         return code;
     }
-    code = site_open(r->ctl, r->inv, &site, e);
-    code = code ? code : site_add_tls(site, r->in, e);
-    site_close(site);
+    code = host_files_open(r->ctl, r->inv, &host, e);
+    code = code ? code : host_files_add_tls(host, r->in, e);
+    host_files_close(host);
     r->ctl->socket = socket;
     return code;
 }
@@ -279,7 +279,7 @@ static int take_step(struct renewal *r, struct ctl_error *e)
         [INVITATION_RENEWAL] = renew,
         [INVITATION_TRUST] = trust,
         [INVITATION_TRUST_ONLY] = trust_only};
-    const int lock = site_lock(r->config.tls_key, e);
+    const int lock = host_files_lock(r->config.tls_key, e);
     int code = lock < 0 ? lock : read_files(r, e);
 
     code = code ? code : steps[r->in->kind](r, e);
@@ -337,8 +337,8 @@ static bool is_changed(const struct renewal *r)
 {
     const struct config *c = &r->config;
 
-    return !site_has_bytes(c->tls_cert, &r->cert) || !site_has_bytes(c->tls_key, &r->key) ||
-           !site_has_bytes(c->tls_ca, &r->ca) ||
+    return !host_files_has_bytes(c->tls_cert, &r->cert) || !host_files_has_bytes(c->tls_key, &r->key) ||
+           !host_files_has_bytes(c->tls_ca, &r->ca) ||
            (c->tls_optional && r->in->kind == INVITATION_TRUST_ONLY);
 }
 

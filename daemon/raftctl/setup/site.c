@@ -28,23 +28,23 @@
 
 enum { HTTP_PORT_OFFSET = 80 }; /* 7400 and 7480 */
 
-static const char *const file_names[SITE_FILES] = {[SITE_CA_KEY] = "ca.key",
-                                                   [SITE_KEY] = "node.key",
-                                                   [SITE_CERT] = "node.crt",
-                                                   [SITE_CA] = "ca.crt",
+static const char *const file_names[HOST_FILE_COUNT] = {[HOST_CA_KEY] = "ca.key",
+                                                   [HOST_KEY] = "node.key",
+                                                   [HOST_CERT] = "node.crt",
+                                                   [HOST_CA] = "ca.crt",
                                                    [HOST_UNFINISHED] = TLS_UNFINISHED};
 
-bool site_has(const struct site *s, enum site_file file)
+bool host_files_has(const struct host_files *s, enum host_file file)
 {
     return access(s->files[file], F_OK) == 0;
 }
 
-bool site_is_member(const struct site *s)
+bool host_files_is_member(const struct host_files *s)
 {
     return !s->is_unfinished && (s->data.kind == DATA_FOUNDED || s->data.kind == DATA_MEMBER);
 }
 
-int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e)
+int host_files_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e)
 {
     const int fd = place_read(path, e);
 
@@ -59,11 +59,11 @@ int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_err
                 : 0;
 }
 
-bool site_has_bytes(const char *path, const struct buf *bytes)
+bool host_files_has_bytes(const char *path, const struct buf *bytes)
 {
     struct buf own = BUF_INIT;
     struct ctl_error ignored;
-    const bool has = site_read(path, &own, NULL, &ignored) == 0 && own.size == bytes->size &&
+    const bool has = host_files_read(path, &own, NULL, &ignored) == 0 && own.size == bytes->size &&
                      (own.size == 0 || memcmp(own.data, bytes->data, own.size) == 0);
 
     secret_done(&own);
@@ -100,7 +100,7 @@ static int make_absolute(const char *path, char out[PATH_MAX])
     return used + (size_t)more < PATH_MAX ? 0 : -ENAMETOOLONG;
 }
 
-static bool is_in_data_dir(const struct site *s, const char *absolute)
+static bool is_in_data_dir(const struct host_files *s, const char *absolute)
 {
     char dir[PATH_MAX];
 
@@ -108,7 +108,7 @@ static bool is_in_data_dir(const struct site *s, const char *absolute)
            (absolute[strlen(dir)] == '/' || !absolute[strlen(dir)]);
 }
 
-bool site_uses(const struct site *s, const char *path)
+bool host_files_uses(const struct host_files *s, const char *path)
 {
     char absolute[PATH_MAX];
 
@@ -116,13 +116,13 @@ bool site_uses(const struct site *s, const char *path)
         return false;
     }
     bool is_used = is_in_data_dir(s, absolute) || strcmp(absolute, s->config) == 0;
-    for (size_t i = SITE_KEY; i < SITE_FILES; i++) {
+    for (size_t i = HOST_KEY; i < HOST_FILE_COUNT; i++) {
         is_used = is_used || strcmp(absolute, s->files[i]) == 0;
     }
     return is_used;
 }
 
-static int find_paths(struct site *s, const char *path, struct ctl_error *e)
+static int find_paths(struct host_files *s, const char *path, struct ctl_error *e)
 {
     const char *slash = strrchr(path, '/');
     char dir[PATH_MAX];
@@ -134,7 +134,7 @@ static int find_paths(struct site *s, const char *path, struct ctl_error *e)
                         err_text(code ? code : -EISDIR));
     }
     (void)snprintf(s->config, sizeof s->config, "%s/%s", s->dir, slash ? slash + 1 : path);
-    for (size_t i = 0; i < SITE_FILES; i++) {
+    for (size_t i = 0; i < HOST_FILE_COUNT; i++) {
         (void)snprintf(s->files[i], sizeof s->files[i], "%s/tls/%s", s->dir, file_names[i]);
     }
     s->is_default = place_is_same(path, CONFIG_DEFAULT_PATH);
@@ -144,7 +144,7 @@ static int find_paths(struct site *s, const char *path, struct ctl_error *e)
 
 /* Chooses the data directory: as configured, the default one, or beside the configuration. A
  * configuration without data_dir that may be in use keeps the default directory. */
-static void find_data_dir(struct site *s)
+static void find_data_dir(struct host_files *s)
 {
     const struct setting given = plan_get(&s->plan, "node", "data_dir", TYPED_TEXT | TYPED_PATH);
     const bool is_system = geteuid() == 0 && place_is_same(s->config, SERVICE_CONFIG);
@@ -161,7 +161,7 @@ static void find_data_dir(struct site *s)
 
 /* Chooses the path of the admin socket. Beside the configuration, a raftd that runs as another user
  * needs a directory of its own for the socket. */
-static void find_socket(struct site *s)
+static void find_socket(struct host_files *s)
 {
     const struct setting given = plan_get(&s->plan, "admin", "socket", TYPED_TEXT);
 
@@ -177,9 +177,9 @@ static void find_socket(struct site *s)
 /* ---- The user of raftd ---- */
 
 /* Returns the first path of the node that raftd's user could not access, or NULL. */
-static const char *out_of_reach(const struct site *s, char socket_dir[SITE_PATH_SIZE])
+static const char *out_of_reach(const struct host_files *s, char socket_dir[HOST_PATH_SIZE])
 {
-    dir_of(s->socket, socket_dir, SITE_PATH_SIZE);
+    dir_of(s->socket, socket_dir, HOST_PATH_SIZE);
     const struct {
         const char *path;
         int mode;
@@ -198,9 +198,9 @@ static const char *out_of_reach(const struct site *s, char socket_dir[SITE_PATH_
 
 /* Chooses the user that raftd will run as, and the socket. If root sets up a node in a place that
  * the user raftd cannot reach, raftd runs as root. */
-static void find_owner(struct site *s)
+static void find_owner(struct host_files *s)
 {
-    char socket_dir[SITE_PATH_SIZE];
+    char socket_dir[HOST_PATH_SIZE];
 
     s->owner = owner_of(s->data_dir);
     find_socket(s);
@@ -210,9 +210,9 @@ static void find_owner(struct site *s)
     }
 }
 
-static int check_reach(const struct site *s, struct ctl_error *e)
+static int check_reach(const struct host_files *s, struct ctl_error *e)
 {
-    char socket_dir[SITE_PATH_SIZE];
+    char socket_dir[HOST_PATH_SIZE];
     const char *path = out_of_reach(s, socket_dir);
     struct place p;
 
@@ -232,9 +232,9 @@ static int check_reach(const struct site *s, struct ctl_error *e)
 
 /* ---- Opening ---- */
 
-int site_lock(const char *file, struct ctl_error *e)
+int host_files_lock(const char *file, struct ctl_error *e)
 {
-    char dir[SITE_PATH_SIZE];
+    char dir[HOST_PATH_SIZE];
 
     dir_of(file, dir, sizeof dir);
     int fd = open(*dir ? dir : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -254,13 +254,13 @@ int site_lock(const char *file, struct ctl_error *e)
                     dir, err_text(-error));
 }
 
-static int lock(struct site *s, struct ctl_error *e)
+static int lock(struct host_files *s, struct ctl_error *e)
 {
-    s->lock = site_lock(s->config, e);
+    s->lock = host_files_lock(s->config, e);
     return s->lock < 0 ? s->lock : 0;
 }
 
-static void read_settings(struct site *s)
+static void read_settings(struct host_files *s)
 {
     const struct setting given = plan_get(&s->plan, "node", "id", TYPED_WORD);
     const struct setting cert = plan_get(&s->plan, "tls", "cert", TYPED_TEXT | TYPED_PATH);
@@ -270,7 +270,7 @@ static void read_settings(struct site *s)
     s->id = given.is_given ? (uint32_t)id : tls_node_id(cert.value);
     s->has_tls = cert.value[0] != 0;
     s->is_template = cert.is_in_file && s->has_tls && !given.is_given;
-    s->is_unfinished = site_has(s, HOST_UNFINISHED);
+    s->is_unfinished = host_files_has(s, HOST_UNFINISHED);
     find_data_dir(s);
     if (!given.is_given && s->plan.exists) {
         s->id = config_find_id(s->data_dir, cert.value);
@@ -278,10 +278,10 @@ static void read_settings(struct site *s)
     find_owner(s);
 }
 
-int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out, struct ctl_error *e)
+int host_files_open(struct ctl *ctl, const struct invocation *inv, struct host_files **out, struct ctl_error *e)
 {
     const char *path = node_config_path(inv);
-    struct site *s = *out = mem_zalloc(sizeof *s);
+    struct host_files *s = *out = mem_zalloc(sizeof *s);
     struct place p;
 
     s->lock = -1;
@@ -303,7 +303,7 @@ int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out, 
     return node_data_inspect(ctl, s->data_dir, &s->data, e);
 }
 
-void site_close(struct site *s)
+void host_files_close(struct host_files *s)
 {
     standstill_end(&s->standstill);
     fd_close(s->lock);
@@ -318,7 +318,7 @@ static bool is_same_text(const char *a, const char *b)
     return strcmp(a, b) == 0;
 }
 
-static void plan_identity(struct site *s, const struct site_node *node)
+static void plan_identity(struct host_files *s, const struct setup_node *node)
 {
     const struct {
         const char *section, *key, *name, *value;
@@ -350,14 +350,14 @@ static void plan_identity(struct site *s, const struct site_node *node)
     }
 }
 
-static void plan_tls(struct site *s)
+static void plan_tls(struct host_files *s)
 {
     static const struct {
         const char *key, *name;
-        enum site_file file;
-    } rows[] = {{"cert", "[tls] cert", SITE_CERT},
-                {"key", "[tls] key", SITE_KEY},
-                {"ca", "[tls] ca", SITE_CA}};
+        enum host_file file;
+    } rows[] = {{"cert", "[tls] cert", HOST_CERT},
+                {"key", "[tls] key", HOST_KEY},
+                {"ca", "[tls] ca", HOST_CA}};
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const char *path = s->files[rows[i].file];
@@ -373,7 +373,7 @@ static void plan_tls(struct site *s)
 
 /* ---- The listen addresses ---- */
 
-static bool fits(const struct site *s, const struct site_node *node, const struct host_port *own,
+static bool fits(const struct host_files *s, const struct setup_node *node, const struct host_port *own,
                  const struct host_port *listen)
 {
     const struct setting advertise = plan_get(&s->plan, "node", "advertise", TYPED_WORD);
@@ -390,7 +390,7 @@ static bool fits(const struct site *s, const struct site_node *node, const struc
 
 /* Plans `listen` in [node] so that it serves the advertised address. A value that is no address is
  * left for plan_check() to report. */
-static void plan_listen(struct site *s, const struct site_node *node, const struct host_port *own)
+static void plan_listen(struct host_files *s, const struct setup_node *node, const struct host_port *own)
 {
     const struct setting old = plan_get(&s->plan, "node", "listen", TYPED_WORD);
     struct host_port listen = {"0.0.0.0", ENDPOINT_PORT}; /* the default */
@@ -418,7 +418,7 @@ static void plan_listen(struct site *s, const struct site_node *node, const stru
 
 /* Plans a port for [http] that is derived from the node's port, because several nodes on one host
  * cannot all have the default. */
-static void plan_http(struct site *s, const struct host_port *own)
+static void plan_http(struct host_files *s, const struct host_port *own)
 {
     struct host_port http = endpoint_is_loopback(own) ? *own : (struct host_port){"127.0.0.1", 0};
     char text[UNITS_ADDRESS_SIZE];
@@ -433,7 +433,7 @@ static void plan_http(struct site *s, const struct host_port *own)
     plan_set(&s->plan, "http", "listen", text);
 }
 
-static int plan_beside(struct site *s, const struct host_port *own, struct ctl_error *e)
+static int plan_beside(struct host_files *s, const struct host_port *own, struct ctl_error *e)
 {
     if (strlen(s->socket) >= sizeof s->plan.config.admin_socket) {
         return ctl_fail(e, -RD_EINVALID,
@@ -451,7 +451,7 @@ static int plan_beside(struct site *s, const struct host_port *own, struct ctl_e
     return 0;
 }
 
-static int plan_settings(struct site *s, const struct site_node *node, struct ctl_error *e)
+static int plan_settings(struct host_files *s, const struct setup_node *node, struct ctl_error *e)
 {
     struct host_port own;
 
@@ -474,7 +474,7 @@ static int plan_settings(struct site *s, const struct site_node *node, struct ct
 
 /* ---- Checks ---- */
 
-static int check_data(const struct site *s, bool may_run, struct ctl_error *e)
+static int check_data(const struct host_files *s, bool may_run, struct ctl_error *e)
 {
     const enum node_data_kind kind = s->data.kind;
     struct buf text = BUF_INIT;
@@ -510,12 +510,12 @@ static int check_data(const struct site *s, bool may_run, struct ctl_error *e)
 /* Fails if the data directory is in use or has data. An idle service is allowed, because the
  * service is enabled, so an empty raftd runs on each host that has booted since the
  * installation. */
-int site_check_data(const struct site *s, struct ctl_error *e)
+int host_files_check_data(const struct host_files *s, struct ctl_error *e)
 {
     return check_data(s, s->is_service && s->data.is_idle, e);
 }
 
-int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e)
+int host_files_stop_idle(struct ctl *ctl, struct host_files *s, struct ctl_error *e)
 {
     const bool was_running = s->data.is_running;
 
@@ -528,12 +528,12 @@ int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e)
     code = code ? code : node_data_inspect(ctl, s->data_dir, &s->data, e);
     code = code ? code : check_data(s, false, e);
     if (code && was_running && !s->data.is_running) {
-        return ctl_fail(e, code, "%s" SITE_STOPPED, e->message);
+        return ctl_fail(e, code, "%s" HOST_RAFTD_STOPPED, e->message);
     }
     return code;
 }
 
-static int check_data_dir(const struct site *s, struct ctl_error *e)
+static int check_data_dir(const struct host_files *s, struct ctl_error *e)
 {
     struct stat st;
 
@@ -562,11 +562,11 @@ static int check_data_dir(const struct site *s, struct ctl_error *e)
     return 0;
 }
 
-int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e)
+int host_files_plan(struct host_files *s, const struct setup_node *node, struct ctl_error *e)
 {
     int code = plan_settings(s, node, e);
 
-    for (size_t i = SITE_KEY; code == 0 && i < SITE_FILES; i++) {
+    for (size_t i = HOST_KEY; code == 0 && i < HOST_FILE_COUNT; i++) {
         code = place_check(s->files[i], e);
     }
     code = code ? code : check_data_dir(s, e);
@@ -586,12 +586,12 @@ struct file_permissions host_files_key_permissions(const struct owner *o)
                : (struct file_permissions){o->user, o->group, 0600};
 }
 
-int site_write(const struct site *s, enum site_file file, const struct buf *bytes,
+int host_files_write(const struct host_files *s, enum host_file file, const struct buf *bytes,
                struct ctl_error *e)
 {
     struct place_content content = {.bytes = bytes, .permissions = {geteuid(), getegid(), 0644}};
 
-    if (file == SITE_KEY) {
+    if (file == HOST_KEY) {
         content.permissions = host_files_key_permissions(&s->owner);
     }
     return place_write(s->files[file], &content, e);
@@ -599,12 +599,12 @@ int site_write(const struct site *s, enum site_file file, const struct buf *byte
 
 /* Creates and locks the configuration's directory, which did not exist when the checks ran. Fails
  * if another command has written to it meanwhile. */
-static int lock_new_dir(struct site *s, struct ctl_error *e)
+static int lock_new_dir(struct host_files *s, struct ctl_error *e)
 {
     int code = place_make_dir(s->dir, (struct file_permissions){geteuid(), getegid(), 0755}, e);
 
     code = code ? code : lock(s, e);
-    if (code == 0 && (access(s->config, F_OK) == 0 || site_has(s, HOST_UNFINISHED))) {
+    if (code == 0 && (access(s->config, F_OK) == 0 || host_files_has(s, HOST_UNFINISHED))) {
         return ctl_fail(e, -RD_ENOT_READY,
                         "another raftctl init or join has written to %s meanwhile. Repeat the "
                         "command to see what it has left",
@@ -613,22 +613,22 @@ static int lock_new_dir(struct site *s, struct ctl_error *e)
     return code;
 }
 
-int site_begin(struct site *s, const char *command, struct ctl_error *e)
+int host_files_begin(struct host_files *s, const char *command, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
     int code = s->lock < 0 ? lock_new_dir(s, e) : 0;
 
     buf_printf(&text, "raftctl %s was interrupted. Repeat it.\ncommand=%s\n", command, command);
-    code = code ? code : site_write(s, HOST_UNFINISHED, &text, e);
+    code = code ? code : host_files_write(s, HOST_UNFINISHED, &text, e);
     buf_done(&text);
     return code;
 }
 
-bool site_was_joining(const struct site *s)
+bool host_files_was_joining(const struct host_files *s)
 {
     struct buf text = BUF_INIT;
     struct ctl_error ignored;
-    const bool was = site_read(s->files[HOST_UNFINISHED], &text, NULL, &ignored) == 0 &&
+    const bool was = host_files_read(s->files[HOST_UNFINISHED], &text, NULL, &ignored) == 0 &&
                      (strstr(buf_str(&text), "\ncommand=join\n") ||
                       strstr(buf_str(&text), "raftctl join")); /* as 0.7.0 stored it */
 
@@ -636,9 +636,9 @@ bool site_was_joining(const struct site *s)
     return was;
 }
 
-int site_write_settings(struct site *s, struct ctl_error *e)
+int host_files_write_settings(struct host_files *s, struct ctl_error *e)
 {
-    char socket_dir[SITE_PATH_SIZE];
+    char socket_dir[HOST_PATH_SIZE];
     int code = access(s->data_dir, F_OK) ? 0 : node_data_discard(s->data_dir, &s->data, e);
 
     code = code ? code : owner_make_data_dir(&s->owner, s->data_dir, e);
@@ -658,10 +658,10 @@ int site_write_settings(struct site *s, struct ctl_error *e)
 
 /* Installs TLS files and settings on a member without TLS. tls/UNFINISHED is not needed, because
  * raftd reads none of the files before the settings name them. */
-int site_add_tls(struct site *s, const struct invitation *in, struct ctl_error *e)
+int host_files_add_tls(struct host_files *s, const struct invitation *in, struct ctl_error *e)
 {
     const struct buf *const bytes[] = {
-        [SITE_KEY] = &in->key, [SITE_CERT] = &in->cert, [SITE_CA] = &in->ca};
+        [HOST_KEY] = &in->key, [HOST_CERT] = &in->cert, [HOST_CA] = &in->ca};
 
     if (!plan_get(&s->plan, "cluster", "name", TYPED_TEXT).value[0]) {
         plan_set(&s->plan, "cluster", "name", in->cluster);
@@ -669,14 +669,14 @@ int site_add_tls(struct site *s, const struct invitation *in, struct ctl_error *
     plan_tls(s);
     plan_set(&s->plan, "tls", "optional", "yes");
     int code = plan_check(&s->plan, e);
-    for (size_t f = SITE_KEY; code == 0 && f <= SITE_CA; f++) {
-        code = site_has(s, (enum site_file)f) ? place_set_aside(s->files[f], ".old", e) : 0;
-        code = code ? code : site_write(s, (enum site_file)f, bytes[f], e);
+    for (size_t f = HOST_KEY; code == 0 && f <= HOST_CA; f++) {
+        code = host_files_has(s, (enum host_file)f) ? place_set_aside(s->files[f], ".old", e) : 0;
+        code = code ? code : host_files_write(s, (enum host_file)f, bytes[f], e);
     }
     return code ? code : plan_write(&s->plan, e);
 }
 
-int site_end(const struct site *s, struct ctl_error *e)
+int host_files_end(const struct host_files *s, struct ctl_error *e)
 {
     return place_remove(s->files[HOST_UNFINISHED], e);
 }

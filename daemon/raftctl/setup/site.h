@@ -19,16 +19,16 @@
 #include "raftctl/setup/node_data.h"
 #include "raftctl/setup/settings_plan.h"
 
-enum site_file { SITE_CA_KEY, SITE_KEY, SITE_CERT, SITE_CA, HOST_UNFINISHED, SITE_FILES };
+enum host_file { HOST_CA_KEY, HOST_KEY, HOST_CERT, HOST_CA, HOST_UNFINISHED, HOST_FILE_COUNT };
 
-enum { SITE_PATH_SIZE = PATH_MAX + 32 };
+enum { HOST_PATH_SIZE = PATH_MAX + 32 };
 
-struct site {
+struct host_files {
     /* of the configuration. All paths are absolute, unless the operator has set them */
     char dir[PATH_MAX];
-    char config[SITE_PATH_SIZE + NAME_MAX];
-    char files[SITE_FILES][SITE_PATH_SIZE];
-    char data_dir[SITE_PATH_SIZE], socket[SITE_PATH_SIZE];
+    char config[HOST_PATH_SIZE + NAME_MAX];
+    char files[HOST_FILE_COUNT][HOST_PATH_SIZE];
+    char data_dir[HOST_PATH_SIZE], socket[HOST_PATH_SIZE];
     bool is_default; /* raftd reads this configuration by default */
     bool is_service; /* systemd starts raftd with this configuration */
     bool is_beside;  /* data and sockets are beside the configuration, unless set */
@@ -44,7 +44,7 @@ struct site {
 };
 
 /* The node that this host is to become. */
-struct site_node {
+struct setup_node {
     const char *cluster;
     uint32_t id;
     const char *name; /* NULL: keep the present name */
@@ -54,52 +54,52 @@ struct site_node {
 };
 
 /* Finds and inspects the node's configuration, TLS files and data directory, without changing them.
- * Sets the socket of `ctl` to the node's. Call site_close() also after an error. */
-int site_open(struct ctl *ctl, const struct invocation *inv, struct site **out,
+ * Sets the socket of `ctl` to the node's. Call host_files_close() also after an error. */
+int host_files_open(struct ctl *ctl, const struct invocation *inv, struct host_files **out,
               struct ctl_error *e);
-void site_close(struct site *s);
+void host_files_close(struct host_files *s);
 
-bool site_has(const struct site *s, enum site_file file);
+bool host_files_has(const struct host_files *s, enum host_file file);
 /* Returns true if the host's setup is complete, and its data belongs to a cluster. */
-bool site_is_member(const struct site *s);
+bool host_files_is_member(const struct host_files *s);
 /* Returns true if tls/UNFINISHED was left by an interrupted `join`. */
-bool site_was_joining(const struct site *s);
+bool host_files_was_joining(const struct host_files *s);
 /* Returns true if raftd uses this path: it is the configuration, a file of tls/ other than ca.key,
  * or in the data directory. */
-bool site_uses(const struct site *s, const char *path);
+bool host_files_uses(const struct host_files *s, const char *path);
 /* Reads a file into an empty buf, which is freed with secret_done(). `st` may be NULL. */
-int site_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e);
+int host_files_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e);
 /* Returns true if the file can be read and has exactly these contents. */
-bool site_has_bytes(const char *path, const struct buf *bytes);
+bool host_files_has_bytes(const char *path, const struct buf *bytes);
 
 /* Fails if raftd uses the data directory, or if it has data of a cluster. The systemd service may
  * run if it is in no cluster. */
-int site_check_data(const struct site *s, struct ctl_error *e);
-#define SITE_STOPPED ". raftd is stopped now: systemctl start raftd starts it again"
+int host_files_check_data(const struct host_files *s, struct ctl_error *e);
+#define HOST_RAFTD_STOPPED ". raftd is stopped now: systemctl start raftd starts it again"
 /* Stops a raftd service that is in no cluster, and keeps its socket from starting it until
- * site_close(). Call this after all checks, just before site_begin(). */
-int site_stop_idle(struct ctl *ctl, struct site *s, struct ctl_error *e);
+ * host_files_close(). Call this after all checks, just before host_files_begin(). */
+int host_files_stop_idle(struct ctl *ctl, struct host_files *s, struct ctl_error *e);
 
 /* Plans the settings of the new node in s->plan, and checks that all files can be written. Changes
  * nothing. */
-int site_plan(struct site *s, const struct site_node *node, struct ctl_error *e);
+int host_files_plan(struct host_files *s, const struct setup_node *node, struct ctl_error *e);
 
 /* Installs the invitation's TLS files on a member without TLS, and adds the settings with optional
  * = yes. */
-int site_add_tls(struct site *s, const struct invitation *in, struct ctl_error *e);
+int host_files_add_tls(struct host_files *s, const struct invitation *in, struct ctl_error *e);
 
 /* These two are the first and the last write of a setup: they create and remove tls/UNFINISHED. */
-int site_begin(struct site *s, const char *command, struct ctl_error *e);
-int site_end(const struct site *s, struct ctl_error *e);
-/* These two run between site_begin() and site_end(). The first writes one file of tls/, and the
+int host_files_begin(struct host_files *s, const char *command, struct ctl_error *e);
+int host_files_end(const struct host_files *s, struct ctl_error *e);
+/* These two run between host_files_begin() and host_files_end(). The first writes one file of tls/, and the
  * second creates an empty data directory and writes the configuration. */
-int site_write(const struct site *s, enum site_file file, const struct buf *bytes,
+int host_files_write(const struct host_files *s, enum host_file file, const struct buf *bytes,
                struct ctl_error *e);
-int site_write_settings(struct site *s, struct ctl_error *e);
+int host_files_write_settings(struct host_files *s, struct ctl_error *e);
 
 /* Locks the directory of this file against other setup commands. Returns the descriptor that holds
  * the lock, or a negative code. */
-int site_lock(const char *file, struct ctl_error *e);
+int host_files_lock(const char *file, struct ctl_error *e);
 
 /* Returns the owner and the mode for a node's private key file. */
 struct file_permissions host_files_key_permissions(const struct owner *o);
