@@ -9,7 +9,7 @@
 
 enum { SPACE_FIRST = 4096, SPACE_MAX = 1 << 30 }; /* for the strings of one entry */
 
-struct search {
+struct account_query {
     const char *name;
     id_t id;
     char *space;
@@ -18,9 +18,9 @@ struct search {
 
 /* Looks up one user or group. Returns 0 or an errno; ERANGE means that the entry needs more
  * space. */
-typedef int search_fn(const struct search *s, struct account *out);
+typedef int search_fn(const struct account_query *s, struct account *out);
 
-static int search_user(const struct search *s, struct account *out)
+static int search_user(const struct account_query *s, struct account *out)
 {
     struct passwd entry, *found = NULL;
     const int error = s->name ? getpwnam_r(s->name, &entry, s->space, s->size, &found)
@@ -34,7 +34,7 @@ static int search_user(const struct search *s, struct account *out)
     return 0;
 }
 
-static int search_group(const struct search *s, struct account *out)
+static int search_group(const struct account_query *s, struct account *out)
 {
     struct group entry, *found = NULL;
     const int error = s->name ? getgrnam_r(s->name, &entry, s->space, s->size, &found)
@@ -50,7 +50,7 @@ static int search_group(const struct search *s, struct account *out)
 
 /* Repeats the search with more space until the entry fits. In /etc/group, each line before the
  * wanted one has to fit, too. */
-static int find(search_fn *search, struct search s, struct account *out)
+static int find(search_fn *search, struct account_query s, struct account *out)
 {
     int error = ERANGE;
 
@@ -64,12 +64,12 @@ static int find(search_fn *search, struct search s, struct account *out)
 
 int accounts_user(const char *name, uid_t id, struct account *out)
 {
-    return find(search_user, (struct search){.name = name, .id = id}, out);
+    return find(search_user, (struct account_query){.name = name, .id = id}, out);
 }
 
 int accounts_group(const char *name, gid_t id, struct account *out)
 {
-    return find(search_group, (struct search){.name = name, .id = id}, out);
+    return find(search_group, (struct account_query){.name = name, .id = id}, out);
 }
 
 gid_t *accounts_groups_of(const struct account *user, uint32_t *count)

@@ -9,12 +9,12 @@
 #include "base/minmax.h"
 #include "base/utf8.h"
 
-enum value_kind { VALUE_NONE, VALUE_STATUS, VALUE_SIGNAL, VALUE_ERRNO, VALUE_TIMEOUT };
+enum cause_value_kind { VALUE_NONE, VALUE_STATUS, VALUE_SIGNAL, VALUE_ERRNO, VALUE_TIMEOUT };
 enum { ERRNO_MAX = 255 };
 
 static const struct {
     const char *word, *text; /* the text of a unit's cause follows the unit's name */
-    enum value_kind value;
+    enum cause_value_kind value;
 } codes[CAUSE_CODES] = {
     [CAUSE_NONE] = {"none", "no cause is known", VALUE_NONE},
     [CAUSE_OTHER] = {"other", "it failed", VALUE_NONE},
@@ -70,7 +70,7 @@ static bool is_of_unit(const struct cause *c)
 }
 
 /* Returns what the cause's `value` means. For a failed unit, that depends on systemd's result. */
-static enum value_kind value_kind_of(const struct cause *c)
+static enum cause_value_kind value_kind_of(const struct cause *c)
 {
     if (c->code != CAUSE_UNIT_FAILED || !c->value) {
         return codes[c->code].value;

@@ -29,12 +29,12 @@ void last_words_init(bool journal, bool json, last_words_put *put)
     state.put = put;
 }
 
-struct last_line {
+struct fatal_line {
     char text[PIPE_BUF];
     size_t size;
 };
 
-static void put_last(struct last_line *l, const char *text)
+static void put_last(struct fatal_line *l, const char *text)
 {
     size_t size = strnlen(text, sizeof l->text - l->size);
 
@@ -44,7 +44,7 @@ static void put_last(struct last_line *l, const char *text)
 
 /* Appends text escaped for a JSON string. A character that needs more than a backslash becomes a
  * question mark. */
-static void put_last_escaped(struct last_line *l, const char *text)
+static void put_last_escaped(struct fatal_line *l, const char *text)
 {
     bool utf8 = utf8_is_valid(text, strlen(text));
 
@@ -62,7 +62,7 @@ static void put_last_escaped(struct last_line *l, const char *text)
 
 void last_words_say(const char *words)
 {
-    struct last_line l = {.size = 0};
+    struct fatal_line l = {.size = 0};
 
     if (state.journal) {
         put_last(&l, "<3>");

@@ -9,7 +9,7 @@
 
 enum { SEARCHED_MAX = 4096 }; /* raftd publishes no more of a value */
 
-struct span {
+struct password_span {
     const char *start, *end; /* both NULL: there is none */
 };
 
@@ -38,7 +38,7 @@ static const char *find_other(const char *at, const char *end, const char *chara
 
 /* Returns true if the span only resembles the password in user:password@host. Examples are
  * mailto:a@b, the digest of an image, and HOST:PORT@ZONE. */
-static bool is_lookalike(const char *user, struct span s, const char *end)
+static bool is_lookalike(const char *user, struct password_span s, const char *end)
 {
     static const char *const schemes[] = {"mailto:", "sip:", "sips:", "xmpp:"};
 
@@ -53,27 +53,27 @@ static bool is_lookalike(const char *user, struct span s, const char *end)
 
 /* Returns the span of the password in one URL, or in one word without a scheme, or an empty span.
  * The password ends at the last @, because people do not always escape an @ or a slash in it. */
-static struct span find_in_address(const char *user, const char *end, bool is_url)
+static struct password_span find_in_address(const char *user, const char *end, bool is_url)
 {
     const char *colon = find_any(user, end, ":/?#[");
-    const struct span s = {colon + (colon < end), memrchr(user, '@', (size_t)(end - user))};
+    const struct password_span s = {colon + (colon < end), memrchr(user, '@', (size_t)(end - user))};
 
     if (!s.end || s.end <= s.start || *colon != ':') {
-        return (struct span){0};
+        return (struct password_span){0};
     }
     const char *after_port = find_other(s.start, s.end, DIGITS);
     const bool is_port = after_port > s.start && strchr("/?#,", *after_port);
 
     if (is_port || (!is_url && is_lookalike(user, s, end))) {
-        return (struct span){0};
+        return (struct password_span){0};
     }
     return s;
 }
 
-static struct span find_in_word(const char *at, const char *end)
+static struct password_span find_in_word(const char *at, const char *end)
 {
     static const char key[] = "password=";
-    struct span s = {0};
+    struct password_span s = {0};
 
     for (bool is_url = false; at < end && !s.start; is_url = true) {
         const char *scheme_end = memmem(at, (size_t)(end - at), "://", strlen("://"));
@@ -82,7 +82,7 @@ static struct span find_in_word(const char *at, const char *end)
         s = find_in_address(at, stop, is_url);
         for (; at < stop && (!s.start || at < s.start); at++) {
             if (begins_with(at, stop, key) && at + strlen(key) < stop) {
-                return (struct span){at + strlen(key), find_any(at, stop, "&")};
+                return (struct password_span){at + strlen(key), find_any(at, stop, "&")};
             }
         }
         at = scheme_end ? scheme_end + strlen("://") : end;
@@ -90,10 +90,10 @@ static struct span find_in_word(const char *at, const char *end)
     return s;
 }
 
-static struct span find(const char *at, size_t size)
+static struct password_span find(const char *at, size_t size)
 {
     const char *end = at + min_u64(size, SEARCHED_MAX);
-    struct span s = {0};
+    struct password_span s = {0};
 
     while (at < end && !s.start) {
         const char *word_end = find_any(at, end, " \t\r\n\"");
@@ -120,7 +120,7 @@ void password_put_hidden(struct buf *out, struct cursor text)
 {
     while (text.left) {
         const char *at = (const char *)text.data;
-        const struct span s = find(at, text.left);
+        const struct password_span s = find(at, text.left);
 
         buf_put(out, at, s.start ? (size_t)(s.start - at) : text.left);
         buf_put_str(out, s.start ? "***" : "");

@@ -116,16 +116,16 @@ static size_t enclosed_size(const char *text, const char *at)
     return 1;
 }
 
-struct reading {
+struct typed_value {
     const char *value; /* points into the text */
     size_t size;
     const char *unclear; /* the first '#' or ';' that was read as part of the value, or NULL */
 };
 
 /* Reads an unquoted value up to the first comment, without the blanks before that comment. */
-static struct reading read_bare(const char *text, unsigned how)
+static struct typed_value read_bare(const char *text, unsigned how)
 {
-    struct reading r = {.value = text};
+    struct typed_value r = {.value = text};
     bool after_blank = true;
 
     for (const char *at = text; *at;) {
@@ -157,14 +157,14 @@ static bool is_end(const char *rest, unsigned how)
 
 /* Finds the value in typed text, quoted or not. A blank at the beginning of `text` becomes part of
  * the value. */
-static struct reading read_text(const char *text, unsigned how)
+static struct typed_value read_text(const char *text, unsigned how)
 {
     const struct quotes *q = quotes_at(text);
     const char *content = q ? text + strlen(q->open) : text;
     const char *close = q ? find_close(content, q, false) : NULL;
 
     if (close && is_end(close + strlen(q->close), how)) {
-        return (struct reading){.value = content, .size = (size_t)(close - content)};
+        return (struct typed_value){.value = content, .size = (size_t)(close - content)};
     }
     return read_bare(text, how);
 }
@@ -180,8 +180,8 @@ static bool depends_on(const char *text, unsigned how, char first_byte)
     for (char *at = masked; (at = strchr(at, first_byte));) {
         *at = '?';
     }
-    const struct reading with = read_text(typed_skip_blanks(text), how);
-    const struct reading without = read_text(typed_skip_blanks(masked), how);
+    const struct typed_value with = read_text(typed_skip_blanks(text), how);
+    const struct typed_value without = read_text(typed_skip_blanks(masked), how);
     const bool differs = with.value - text != without.value - masked || with.size != without.size;
     mem_free(masked);
     return differs;
@@ -197,7 +197,7 @@ const char *typed_check(const char *text, unsigned how)
         }
     }
     text = typed_skip_blanks(text);
-    const struct reading r = read_text(text, how);
+    const struct typed_value r = read_text(text, how);
     const bool is_bare_word = !(how & TYPED_TEXT) && r.value == text;
     return is_bare_word ? text_find_invisible(r.value, r.size) : NULL;
 }
@@ -225,7 +225,7 @@ static void put_quoted(const char *value, size_t size, struct buf *out)
     buf_done(&copy);
 }
 
-static void warn_of_ambiguity(const char *text, unsigned how, const struct reading *r,
+static void warn_of_ambiguity(const char *text, unsigned how, const struct typed_value *r,
                           struct buf *warning)
 {
     const bool has_quote = r->value == text && quotes_at(text);
@@ -289,7 +289,7 @@ static bool is_empty_directory(const char *path)
 
 /* Returns true if the whole text, including quotes or a comment, names an existing file or a
  * directory that is not empty. Removes the blanks at the end of `text`. */
-static bool is_in_use(char *text, const struct reading *r)
+static bool is_in_use(char *text, const struct typed_value *r)
 {
     size_t size = strlen(text);
 
@@ -300,7 +300,7 @@ static bool is_in_use(char *text, const struct reading *r)
     return size != r->size && access(text, F_OK) == 0 && !is_empty_directory(text);
 }
 
-static void warn_of_path(const char *text, const struct reading *r, struct buf *warning)
+static void warn_of_path(const char *text, const struct typed_value *r, struct buf *warning)
 {
     buf_printf(warning,
                "\"%.300s\" exists and is used, quotes and comment included; "
@@ -316,7 +316,7 @@ char *typed_read(char *text, unsigned how, struct buf *warning)
         return text; /* the shell passed these blanks on purpose */
     }
     text += typed_skip_blanks(text) - text;
-    const struct reading r = read_text(text, how);
+    const struct typed_value r = read_text(text, how);
 
     if (how & TYPED_PATH && is_in_use(text, &r)) {
         if (warning) {
@@ -334,7 +334,7 @@ char *typed_read(char *text, unsigned how, struct buf *warning)
 
 void typed_write(const char *value, struct buf *out)
 {
-    const struct reading r = read_text(value, TYPED_TEXT);
+    const struct typed_value r = read_text(value, TYPED_TEXT);
     const bool reads_as_itself = !typed_blank(value) && r.value == value && r.size == strlen(value);
     const bool has_lookalike = typed_check(value, TYPED_TEXT) || text_find_invisible(value, r.size);
 
@@ -347,8 +347,8 @@ void typed_write(const char *value, struct buf *out)
 
 bool typed_same(const char *a, const char *b)
 {
-    const struct reading ra = read_text(a, TYPED_TEXT);
-    const struct reading rb = read_text(b, TYPED_TEXT);
+    const struct typed_value ra = read_text(a, TYPED_TEXT);
+    const struct typed_value rb = read_text(b, TYPED_TEXT);
 
     return ra.size == rb.size && memcmp(ra.value, rb.value, ra.size) == 0;
 }

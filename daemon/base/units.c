@@ -14,19 +14,19 @@
 #include "base/err.h"
 #include "base/typed.h"
 
-struct unit {
+struct unit_factor {
     const char *names; /* separated by blanks, upper or lower case; the first one is printed */
     uint64_t factor;
 };
 
-static const struct unit duration_units[] = {{"ms msec msecs millisecond milliseconds", 1},
+static const struct unit_factor duration_units[] = {{"ms msec msecs millisecond milliseconds", 1},
                                              {"s sec secs second seconds", 1000},
                                              {"m min mins minute minutes", 60000},
                                              {"h hr hrs hour hours", 3600000},
                                              {"d day days", 86400000},
                                              {"w week weeks", 604800000},
                                              {NULL, 0}};
-static const struct unit size_units[] = {{" B byte bytes", 1},        {"K KB KiB Ki", 1ULL << 10},
+static const struct unit_factor size_units[] = {{" B byte bytes", 1},        {"K KB KiB Ki", 1ULL << 10},
                                          {"M MB MiB Mi", 1ULL << 20}, {"G GB GiB Gi", 1ULL << 30},
                                          {"T TB TiB Ti", 1ULL << 40}, {NULL, 0}};
 
@@ -47,9 +47,9 @@ static int parse_digits(const char *text, uint64_t *value, const char **rest)
     return 0;
 }
 
-static const struct unit *find_unit(const struct unit *units, const char *name, size_t size)
+static const struct unit_factor *find_unit(const struct unit_factor *units, const char *name, size_t size)
 {
-    for (const struct unit *u = units; u->names && size; u++) {
+    for (const struct unit_factor *u = units; u->names && size; u++) {
         const char *known = u->names;
         while (*known) {
             size_t known_size = strcspn(known, " ");
@@ -87,7 +87,7 @@ static int parse_decimal(const char **text, uint64_t *whole, uint64_t *part, uin
 }
 
 /* Adds a part such as "1.5 h" to *sum, and moves *text behind it. Returns the unit, or NULL. */
-static const struct unit *add_part(const char **text, const struct unit *units, uint64_t *sum)
+static const struct unit_factor *add_part(const char **text, const struct unit_factor *units, uint64_t *sum)
 {
     uint64_t whole, part, scale, value;
 
@@ -99,7 +99,7 @@ static const struct unit *add_part(const char **text, const struct unit *units, 
     while (isalpha((unsigned char)name[size])) {
         size++;
     }
-    const struct unit *u = find_unit(units, name, size);
+    const struct unit_factor *u = find_unit(units, name, size);
     /* The last digit must matter: 0.5ms is not a whole number of milliseconds. */
     if (!u || u->factor < scale || ckd_mul(&value, whole, u->factor) ||
         ckd_add(&value, value, part * u->factor / scale) || ckd_add(sum, *sum, value)) {
@@ -111,13 +111,13 @@ static const struct unit *add_part(const char **text, const struct unit *units, 
 
 /* Parses a sum of numbers with units, such as "1h 30m", where larger units come first. Returns 0 or
  * -RD_EINVALID. */
-static int parse_with_unit(const char *text, const struct unit *units, uint64_t *out)
+static int parse_with_unit(const char *text, const struct unit_factor *units, uint64_t *out)
 {
-    const struct unit *before = NULL;
+    const struct unit_factor *before = NULL;
     uint64_t sum = 0;
 
     do {
-        const struct unit *u = add_part(&text, units, &sum);
+        const struct unit_factor *u = add_part(&text, units, &sum);
         if (!u || (before && u >= before)) {
             return -RD_EINVALID;
         }
@@ -232,11 +232,11 @@ bool units_is_wildcard(const struct host_port *address)
 }
 
 /* Formats a value with the largest unit that divides it. */
-static void text_with_unit(uint64_t value, const struct unit *units, char *text, size_t text_size)
+static void text_with_unit(uint64_t value, const struct unit_factor *units, char *text, size_t text_size)
 {
-    const struct unit *best = units;
+    const struct unit_factor *best = units;
 
-    for (const struct unit *u = units + 1; u->names; u++) {
+    for (const struct unit_factor *u = units + 1; u->names; u++) {
         if (value != 0 && value % u->factor == 0) {
             best = u;
         }

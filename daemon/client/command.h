@@ -22,7 +22,7 @@
 typedef int fill_fn(const struct invocation *inv, struct admin_request *req, struct ctl_error *e);
 
 /* The answer to a command, with the command line that asked for it. */
-struct result {
+struct command_result {
     const struct ctl *ctl;
     const struct invocation *inv;
     const json_t *answer;
@@ -30,7 +30,7 @@ struct result {
 
 /* Appends the answer as human-readable text. It cannot fail: fields that an older or newer raftd
  * does not send are left out. */
-typedef void render_fn(const struct result *r, struct buf *out);
+typedef void render_fn(const struct command_result *r, struct buf *out);
 
 /* Sends as many requests as the command needs, and appends one JSON answer. Returns 0, or a
  * negative code with `e` filled in. */
@@ -46,7 +46,7 @@ enum command_needs { /* which users raftd allows; only for help and errors, beca
                      NEEDS_OPERATOR,
 };
 
-struct term { /* a row of a list in help, such as an exit status */
+struct help_term { /* a row of a list in help, such as an exit status */
     const char *word, *meaning;
 };
 
@@ -69,7 +69,7 @@ struct command {
     int usage_status; /* exit status for a bad command line; 0: the usual 2 */
     const char *help; /* one line */
     const char *details;
-    const struct term
+    const struct help_term
         *terms;           /* a list that continues `details`, up to a row of NULLs; NULL: none */
     const char *examples; /* whole lines */
     fill_fn *fill;        /* NULL if the request has no arguments */

@@ -21,7 +21,7 @@ enum { AUDIT_TIMEOUT_MS = 300 }; /* the longest wait for the user database, and 
 
 enum { LOGIN, EFFECTIVE, USERS };
 
-struct users {
+struct audit_users {
     uid_t ids[USERS];
     struct account accounts[USERS];
 };
@@ -54,7 +54,7 @@ static uid_t login_user(void)
 
 static void lookup_users(void *job)
 {
-    struct users *u = job;
+    struct audit_users *u = job;
 
     for (int i = 0; i < USERS; i++) {
         (void)accounts_user(NULL, u->ids[i], &u->accounts[i]);
@@ -65,7 +65,7 @@ static void lookup_users(void *job)
  * database does not answer in time, which can happen during an outage, the numeric uid is used. */
 static void name_user(char *out, size_t size)
 {
-    struct users u = {.ids = {[LOGIN] = login_user(), [EFFECTIVE] = geteuid()}};
+    struct audit_users u = {.ids = {[LOGIN] = login_user(), [EFFECTIVE] = geteuid()}};
     const bool is_other = u.ids[LOGIN] != u.ids[EFFECTIVE];
 
     for (int i = 0; i < USERS; i++) {

@@ -54,7 +54,7 @@ static void put_step(const char *step, const json_t *progress, struct buf *out)
     }
 }
 
-static void describe(struct progress *p, const void *json, size_t json_size)
+static void describe(struct progress_line *p, const void *json, size_t json_size)
 {
     json_t *answer = json_loadb(json, json_size, JSON_ALLOW_NUL, NULL);
     const json_t *progress = json_object_get(answer, "progress");
@@ -69,17 +69,17 @@ static void describe(struct progress *p, const void *json, size_t json_size)
 
 /* ---- Timing ---- */
 
-void progress_begin(struct progress *p, enum progress_style style, uint64_t now)
+void progress_begin(struct progress_line *p, enum progress_style style, uint64_t now)
 {
-    *p = (struct progress){.style = style, .began = now};
+    *p = (struct progress_line){.style = style, .began = now};
 }
 
-static bool is_shown(const struct progress *p)
+static bool is_shown(const struct progress_line *p)
 {
     return p->shown.size == p->text.size && memcmp(p->shown.data, p->text.data, p->text.size) == 0;
 }
 
-void progress_await(struct progress *p, const char *words)
+void progress_await(struct progress_line *p, const char *words)
 {
     if (p->style == PROGRESS_TERMINAL) {
         p->text.size = 0;
@@ -88,7 +88,7 @@ void progress_await(struct progress *p, const char *words)
     }
 }
 
-void progress_take(struct progress *p, const void *json, size_t json_size, uint64_t now,
+void progress_take(struct progress_line *p, const void *json, size_t json_size, uint64_t now,
                    struct buf *out)
 {
     if (p->style == PROGRESS_SILENT) {
@@ -100,7 +100,7 @@ void progress_take(struct progress *p, const void *json, size_t json_size, uint6
     progress_tick(p, now, out);
 }
 
-uint64_t progress_due(const struct progress *p)
+uint64_t progress_due(const struct progress_line *p)
 {
     uint64_t due = p->began + (p->heard ? PROGRESS_CALM_MS : PROGRESS_UNHEARD_MS);
 
@@ -114,7 +114,7 @@ uint64_t progress_due(const struct progress *p)
     return due;
 }
 
-static void put_line(struct progress *p, struct buf *out)
+static void put_line(struct progress_line *p, struct buf *out)
 {
     size_t before = p->shown.size, size = p->text.size;
 
@@ -129,7 +129,7 @@ static void put_line(struct progress *p, struct buf *out)
     }
 }
 
-void progress_tick(struct progress *p, uint64_t now, struct buf *out)
+void progress_tick(struct progress_line *p, uint64_t now, struct buf *out)
 {
     if (!p->waits || now < progress_due(p)) {
         return;
@@ -142,7 +142,7 @@ void progress_tick(struct progress *p, uint64_t now, struct buf *out)
     buf_put(&p->shown, p->text.data, p->text.size);
 }
 
-void progress_end(struct progress *p, struct buf *out)
+void progress_end(struct progress_line *p, struct buf *out)
 {
     if (p->style == PROGRESS_TERMINAL && p->shown.size) {
         buf_put_u8(out, '\r');

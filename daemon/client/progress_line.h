@@ -31,7 +31,7 @@ enum progress_style {
     PROGRESS_TERMINAL, /* one line, overwritten */
 };
 
-struct progress {
+struct progress_line {
     enum progress_style style;
     uint64_t began;
     bool heard; /* raftd has reported progress */
@@ -43,23 +43,23 @@ struct progress {
     struct buf shown; /* the text shown last; empty: none yet */
 };
 
-void progress_begin(struct progress *p, enum progress_style style, uint64_t now);
+void progress_begin(struct progress_line *p, enum progress_style style, uint64_t now);
 
 /* Sets the text that a terminal shows until raftd reports progress. Each byte of it has to take one
  * column. */
-void progress_await(struct progress *p, const char *words);
+void progress_await(struct progress_line *p, const char *words);
 
 /* Handles a progress report of raftd, {"progress":{...}}, and appends any output that is due to
  * `out`. Anything else is shown as an unknown step. A step that only a newer raftd knows is shown
  * by its name. */
-void progress_take(struct progress *p, const void *json, size_t json_size, uint64_t now,
+void progress_take(struct progress_line *p, const void *json, size_t json_size, uint64_t now,
                    struct buf *out);
 
 /* Returns the time at which progress_tick() has to be called next, or UINT64_MAX if there is
  * nothing to show. */
-uint64_t progress_due(const struct progress *p);
-void progress_tick(struct progress *p, uint64_t now, struct buf *out);
+uint64_t progress_due(const struct progress_line *p);
+void progress_tick(struct progress_line *p, uint64_t now, struct buf *out);
 
-void progress_end(struct progress *p, struct buf *out);
+void progress_end(struct progress_line *p, struct buf *out);
 
 #endif

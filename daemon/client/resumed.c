@@ -11,7 +11,7 @@
 
 enum { RETRY_EVERY_MS = 100 };
 
-static int take_reply(struct resumed *w, const struct admin_reply *reply, struct ctl_error *e)
+static int take_reply(struct resumable_stream *w, const struct admin_reply *reply, struct ctl_error *e)
 {
     if (reply->code) {
         return command_refused(w->command, reply, e);
@@ -26,7 +26,7 @@ static int take_reply(struct resumed *w, const struct admin_reply *reply, struct
 }
 
 /* Connects, sends the request and handles its replies until an error occurs. Returns that error. */
-static int watch_once(struct resumed *w, struct ctl_error *e)
+static int watch_once(struct resumable_stream *w, struct ctl_error *e)
 {
     struct ctl *ctl = w->ctl;
     uint64_t deadline = ctl_deadline(ctl->timeout_ms + CTL_GRACE_MS);
@@ -47,7 +47,7 @@ static int watch_once(struct resumed *w, struct ctl_error *e)
     return code;
 }
 
-static int watch_again(struct resumed *w, struct ctl_error *e)
+static int watch_again(struct resumable_stream *w, struct ctl_error *e)
 {
     struct pollfd reader = {.fd = STDOUT_FILENO};
 
@@ -66,7 +66,7 @@ static int watch_again(struct resumed *w, struct ctl_error *e)
 
 /* -RD_ETOO_LARGE is retried during an interruption, because after a restart of raftd other sidecars
  * may have used up its limit. */
-int resumed_run(struct resumed *w, struct ctl_error *e)
+int resumed_run(struct resumable_stream *w, struct ctl_error *e)
 {
     int code = watch_once(w, e);
 

@@ -16,22 +16,22 @@ static size_t option_index(const char *section, const char *key)
     return (size_t)(option_find(section, key) - option_table);
 }
 
-static bool is_refused(const struct load *l, const char *section, const char *key)
+static bool is_refused(const struct config_loader *l, const char *section, const char *key)
 {
     return l->options[option_index(section, key)].refused;
 }
 
-static bool is_given(const struct load *l, const char *section, const char *key)
+static bool is_given(const struct config_loader *l, const char *section, const char *key)
 {
     return l->options[option_index(section, key)].given;
 }
 
-static struct place place_of(const struct load *l, const char *section, const char *key)
+static struct value_place place_of(const struct config_loader *l, const char *section, const char *key)
 {
     return l->options[option_index(section, key)].place;
 }
 
-static void set_computed(struct load *l, const char *section, const char *key)
+static void set_computed(struct config_loader *l, const char *section, const char *key)
 {
     l->config.origins[option_index(section, key)].is_computed = true;
 }
@@ -42,7 +42,7 @@ struct remedy {
 
 /* Returns advice on how to set an option, as a variable or as a line of the file, to match how the
  * value at `place` was set. */
-static struct remedy remedy(struct place place, const char *section, const char *key,
+static struct remedy remedy(struct value_place place, const char *section, const char *key,
                             const char *value)
 {
     const struct config_option_info info = option_info(option_find(section, key));
@@ -56,9 +56,9 @@ static struct remedy remedy(struct place place, const char *section, const char 
     return out;
 }
 
-static struct config_id_places id_places;
+static struct config_id_readers id_places;
 
-void config_set_id_places(struct config_id_places places)
+void config_set_id_places(struct config_id_readers places)
 {
     id_places = places;
 }
@@ -76,9 +76,9 @@ uint32_t config_find_id(const char *data_dir, const char *cert)
     return certified ? certified : stored;
 }
 
-static void refuse_missing_id(struct load *l)
+static void refuse_missing_id(struct config_loader *l)
 {
-    const struct place place = {.line = l->node_line};
+    const struct value_place place = {.line = l->node_line};
     const struct config *c = &l->config;
 
     if (l->has_no_file) {
@@ -105,7 +105,7 @@ static void refuse_missing_id(struct load *l)
 /* If node.id is not set, takes it from the running node, the data directory or the certificate, or
  * reports an error. Without a configuration file it is not searched for, because a member whose
  * file is gone must not start with the defaults. */
-static void fill_id(struct load *l)
+static void fill_id(struct config_loader *l)
 {
     struct config *c = &l->config;
 
@@ -121,7 +121,7 @@ static void fill_id(struct load *l)
     }
 }
 
-static void fill_name(struct load *l)
+static void fill_name(struct config_loader *l)
 {
     struct config *c = &l->config;
     struct buf ignored = BUF_INIT;
@@ -138,7 +138,7 @@ static void fill_name(struct load *l)
     buf_done(&ignored);
 }
 
-static void fill_show_locks(struct load *l)
+static void fill_show_locks(struct config_loader *l)
 {
     if (!is_given(l, "http", "show_locks")) {
         set_computed(l, "http", "show_locks");
@@ -148,7 +148,7 @@ static void fill_show_locks(struct load *l)
 
 /* Checks that the election timeout is at least three heartbeat intervals, so that a follower can
  * miss one or two heartbeats without an election. */
-static void check_timing(struct load *l)
+static void check_timing(struct config_loader *l)
 {
     const struct config *c = &l->config;
     char heartbeat[32];
@@ -170,7 +170,7 @@ static void check_timing(struct load *l)
                election, heartbeat, least);
 }
 
-static void fill_advertise(struct load *l)
+static void fill_advertise(struct config_loader *l)
 {
     struct config *c = &l->config;
 
@@ -183,7 +183,7 @@ static void fill_advertise(struct load *l)
         return;
     }
     if (c->members_count) {
-        const struct place place =
+        const struct value_place place =
             is_given(l, "node", "listen") ? place_of(l, "node", "listen") : l->member_places[0];
         char listen[UNITS_ADDRESS_SIZE];
 
@@ -196,7 +196,7 @@ static void fill_advertise(struct load *l)
 }
 
 /* Appends where a value was set, such as "line 7" or the argument of -o. */
-static void put_place(struct buf *out, struct place place)
+static void put_place(struct buf *out, struct value_place place)
 {
     if (place.variable) {
         buf_put_str(out, "in this variable");
@@ -207,7 +207,7 @@ static void put_place(struct buf *out, struct place place)
     }
 }
 
-static void check_pair(struct load *l, uint32_t first, uint32_t second)
+static void check_pair(struct config_loader *l, uint32_t first, uint32_t second)
 {
     const struct config *c = &l->config;
     struct buf where = BUF_INIT;
@@ -273,7 +273,7 @@ static bool is_in_memory(const struct config *c)
 
 /* Warns if the data directory is in memory. Paths below /tmp are exempt, because test clusters use
  * them, and nobody expects /tmp to last. */
-static void check_data_dir(struct load *l)
+static void check_data_dir(struct config_loader *l)
 {
     struct buf why = BUF_INIT;
 
@@ -288,7 +288,7 @@ static void check_data_dir(struct load *l)
     buf_done(&why);
 }
 
-static void check_own_member(struct load *l, uint32_t position)
+static void check_own_member(struct config_loader *l, uint32_t position)
 {
     struct buf why = BUF_INIT;
 
@@ -306,7 +306,7 @@ static void check_own_member(struct load *l, uint32_t position)
 
 /* Checks that this node is in the member list, with the address that it advertises. Its absence is
  * not reported if a member line was refused, because that may be this node's. */
-static void check_self(struct load *l)
+static void check_self(struct config_loader *l)
 {
     const struct config *c = &l->config;
 
@@ -337,7 +337,7 @@ static int by_id(const void *left, const void *right)
 }
 
 /* Checks the member list for duplicates and for this node, and sorts it by id. */
-static void check_members(struct load *l)
+static void check_members(struct config_loader *l)
 {
     for (uint32_t second = 1; second < l->config.members_count; second++) {
         for (uint32_t first = 0; first < second; first++) {
@@ -350,7 +350,7 @@ static void check_members(struct load *l)
 
 /* Checks that tls.cert, tls.key and tls.ca are all set or all empty, and that TLS has a cluster
  * name. With only some of them, there would be no TLS although the user expects it. */
-static void check_tls(struct load *l)
+static void check_tls(struct config_loader *l)
 {
     static const char *const keys[] = {"cert", "key", "ca"};
     const struct config *c = &l->config;
@@ -377,7 +377,7 @@ static void check_tls(struct load *l)
     }
 }
 
-static void check_optional(struct load *l)
+static void check_optional(struct config_loader *l)
 {
     if (l->config.tls_optional && l->config.tls_cert[0] == 0 && !is_refused(l, "tls", "cert")) {
         load_error(l, place_of(l, "tls", "optional"),
@@ -388,10 +388,10 @@ static void check_optional(struct load *l)
 
 /* Checks that node.open comes with a cluster name, because without certificates only the name keeps
  * a node out of the wrong cluster. */
-static void check_open(struct load *l)
+static void check_open(struct config_loader *l)
 {
     if (l->config.node_open && !l->config.cluster_name[0] && !is_refused(l, "cluster", "name")) {
-        const struct place place = place_of(l, "node", "open");
+        const struct value_place place = place_of(l, "node", "open");
 
         load_error(l, place,
                    "node.open is yes and cluster.name is not set, so any cluster could add this "
@@ -407,7 +407,7 @@ static bool is_unix(const char *address)
 
 /* Reports an error if `list` contains `address`, which the option `owner` already uses. Otherwise
  * the error at the start would blame another process. */
-static void check_unused(struct load *l, const char *section, const struct config_list *list,
+static void check_unused(struct config_loader *l, const char *section, const struct config_list *list,
                          const char *address, const char *owner)
 {
     for (uint32_t i = 0; i < list->count && !is_refused(l, section, "listen"); i++) {
@@ -419,7 +419,7 @@ static void check_unused(struct load *l, const char *section, const struct confi
     }
 }
 
-static void check_port(struct load *l, const char *section, const struct config_list *list,
+static void check_port(struct config_loader *l, const char *section, const struct config_list *list,
                        bool https)
 {
     const struct config *c = &l->config;
@@ -482,7 +482,7 @@ void config_api_url(const struct config *c, const char *node_address, char *url,
     (void)snprintf(url, size, "%s://%s", c->api_https ? "https" : "http", text);
 }
 
-static void check_api_url(struct load *l)
+static void check_api_url(struct config_loader *l)
 {
     const char *url = l->config.api_advertise;
     size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
@@ -501,9 +501,9 @@ static void check_api_url(struct load *l)
     }
 }
 
-static void refuse_unrestricted(struct load *l, const char *address)
+static void refuse_unrestricted(struct config_loader *l, const char *address)
 {
-    const struct place place = place_of(l, "api", "listen");
+    const struct value_place place = place_of(l, "api", "listen");
 
     if (units_is_loopback(address)) {
         load_error(l, place,
@@ -523,7 +523,7 @@ static void refuse_unrestricted(struct load *l, const char *address)
 
 /* Checks that the configuration says who may use a TCP address of the [api] port, and that those
  * settings are consistent. */
-static void check_api_access(struct load *l)
+static void check_api_access(struct config_loader *l)
 {
     static const char *const keys[] = {"allow", "open", "users", "client_ca", "https"};
     const struct config *c = &l->config;
@@ -547,7 +547,7 @@ static void check_api_access(struct load *l)
         refuse_unrestricted(l, address);
     } else if (c->api_users[0] && !c->api_client_ca[0] && is_remote &&
                !is_given(l, "api", "https")) {
-        const struct place place = place_of(l, "api", "users");
+        const struct value_place place = place_of(l, "api", "users");
 
         load_error(l, place,
                    "api.users: through %s, the secrets would cross the network as plain text; %s, "
@@ -557,7 +557,7 @@ static void check_api_access(struct load *l)
     }
 }
 
-static void check_api(struct load *l)
+static void check_api(struct config_loader *l)
 {
     const struct config *c = &l->config;
 
@@ -566,7 +566,7 @@ static void check_api(struct load *l)
         check_unused(l, "api", &c->api_listen, c->http_listen.items[i], "[http] listen");
     }
     if (c->api_client_ca[0] && !c->api_https && !is_refused(l, "api", "https")) {
-        const struct place place = place_of(l, "api", "client_ca");
+        const struct value_place place = place_of(l, "api", "client_ca");
 
         load_error(l, place,
                    "api.client_ca is set, but clients show certificates only over HTTPS; %s",
@@ -576,7 +576,7 @@ static void check_api(struct load *l)
     check_api_url(l);
 }
 
-void load_check(struct load *l)
+void load_check(struct config_loader *l)
 {
     if (l->errors_count > l->refused_count) {
         return;

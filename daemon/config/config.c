@@ -13,14 +13,14 @@
 int config_source_load(const struct config_source *source, struct config *out, struct buf *errors,
                        struct buf *warnings)
 {
-    struct load *l = mem_zalloc(sizeof *l);
+    struct config_loader *l = mem_zalloc(sizeof *l);
     int rc = -RD_ECONFIG;
 
     l->path = source->path;
     l->running_id = source->node_id;
     l->errors = errors;
     l->warnings = warnings;
-    for (const struct option *o = option_table; o < option_table + OPTIONS; o++) {
+    for (const struct config_option *o = option_table; o < option_table + OPTIONS; o++) {
         rd_assert(!*o->default_text || option_set(o, o->default_text, &l->config, errors) == 0);
     }
     bool readable = load_file(l, source);
@@ -54,7 +54,7 @@ int config_load(const char *path, const char *const *overrides, uint32_t overrid
 
 struct config_origin config_origin(const struct config *c, const char *section, const char *key)
 {
-    const struct option *o = option_find(section, key);
+    const struct config_option *o = option_find(section, key);
 
     rd_assert(o);
     return c->origins[o - option_table];
@@ -64,12 +64,12 @@ void config_put_place(const struct config *c, const char *path, const char *sect
                       const char *key, struct buf *out)
 {
     const struct config_origin origin = config_origin(c, section, key);
-    const struct option *o = option_find(section, key);
+    const struct config_option *o = option_find(section, key);
     struct buf override = BUF_INIT;
 
     buf_printf(&override, "%s.%s=", section, key);
     option_print(o, c, 0, &override);
-    const struct place place = {.line = origin.line,
+    const struct value_place place = {.line = origin.line,
                                 .text = origin.is_override ? buf_str(&override) : NULL,
                                 .variable = origin.is_variable ? o : NULL};
     load_put_place(path, place, out);
@@ -78,7 +78,7 @@ void config_put_place(const struct config *c, const char *path, const char *sect
 }
 
 /* Writes the help of an option as comment lines. */
-static void dump_help(const struct option *o, FILE *out)
+static void dump_help(const struct config_option *o, FILE *out)
 {
     enum { COLUMNS = 78 };
     int column = 0;
@@ -96,7 +96,7 @@ static void dump_help(const struct option *o, FILE *out)
     (void)fprintf(out, "\n");
 }
 
-static void dump_origin(const struct option *o, const struct config_origin *origin,
+static void dump_origin(const struct config_option *o, const struct config_origin *origin,
                         const char *path, FILE *out)
 {
     const struct config_option_info info = option_info(o);
@@ -123,7 +123,7 @@ static void dump_origin(const struct option *o, const struct config_origin *orig
     buf_done(&text);
 }
 
-static void dump_values(const struct option *o, const struct config *c, FILE *out)
+static void dump_values(const struct config_option *o, const struct config *c, FILE *out)
 {
     struct buf value = BUF_INIT;
     struct buf typed = BUF_INIT;
@@ -147,7 +147,7 @@ void config_dump(const struct config *c, const char *path, FILE *out)
 {
     (void)fprintf(out, "# The configuration in effect, with the source of each value.\n");
     for (size_t i = 0; i < OPTIONS; i++) {
-        const struct option *o = &option_table[i];
+        const struct config_option *o = &option_table[i];
         if (i == 0 || strcmp(o->section, option_table[i - 1].section) != 0) {
             (void)fprintf(out, "\n[%s]\n", o->section);
         }

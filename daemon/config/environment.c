@@ -47,7 +47,7 @@ static bool is_foreign(const char *name, const char *value)
 
 /* Warns if a variable's value is enclosed in quotes, because `docker run --env-file` keeps quotes
  * that a shell would remove. */
-static void warn_of_quotes(struct load *l, const struct option *o, const char *value)
+static void warn_of_quotes(struct config_loader *l, const struct config_option *o, const char *value)
 {
     const size_t size = strlen(value);
     struct buf why = BUF_INIT;
@@ -56,13 +56,13 @@ static void warn_of_quotes(struct load *l, const struct option *o, const char *v
         buf_printf(&why, "the quotes of %.300s are part of the value; remove them",
                    o->flags & OPTION_SECRET ? "the variable" : value);
     }
-    load_warning(l, o, (struct place){.variable = o}, &why);
+    load_warning(l, o, (struct value_place){.variable = o}, &why);
     buf_done(&why);
 }
 
-static void take_value(struct load *l, const struct option *o, const char *value)
+static void take_value(struct config_loader *l, const struct config_option *o, const char *value)
 {
-    const struct place place = {.variable = o};
+    const struct value_place place = {.variable = o};
 
     if (!(o->flags & OPTION_REPEATABLE)) {
         warn_of_quotes(l, o, value);
@@ -81,7 +81,7 @@ static void take_value(struct load *l, const struct option *o, const char *value
 }
 
 /* Returns true if `b` has each value that `a` has for this option, in any order. */
-static bool is_within(const struct option *o, const struct config *a, const struct config *b)
+static bool is_within(const struct config_option *o, const struct config *a, const struct config *b)
 {
     struct buf wanted = BUF_INIT, text = BUF_INIT;
     bool is_found = true;
@@ -103,9 +103,9 @@ static bool is_within(const struct option *o, const struct config *a, const stru
 
 /* Warns that a variable is ignored if the file sets its option to another value. The warning has no
  * values, because they may be secrets. */
-static void warn_if_other(struct load *l, const struct option *o, const char *value, int line)
+static void warn_if_other(struct config_loader *l, const struct config_option *o, const char *value, int line)
 {
-    struct load *trial = mem_zalloc(sizeof *trial);
+    struct config_loader *trial = mem_zalloc(sizeof *trial);
     struct buf errors = BUF_INIT, why = BUF_INIT;
 
     trial->errors = &errors;
@@ -118,7 +118,7 @@ static void warn_if_other(struct load *l, const struct option *o, const char *va
             "the variable is ignored, because %s:%d sets another value; remove one of the two",
             l->path, line);
     }
-    load_warning(l, o, (struct place){.variable = o}, &why);
+    load_warning(l, o, (struct value_place){.variable = o}, &why);
     buf_done(&why);
     buf_done(&errors);
     mem_free(trial);
@@ -126,13 +126,13 @@ static void warn_if_other(struct load *l, const struct option *o, const char *va
 
 /* Returns true if the option is node.id and its variable comes from raftctl exec, which passes it
  * to its child together with RAFTD_CLUSTER_ID. */
-static bool is_from_raftctl(const struct option *o)
+static bool is_from_raftctl(const struct config_option *o)
 {
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): nothing changes the environment */
     return o == option_find("node", "id") && getenv("RAFTD_CLUSTER_ID");
 }
 
-static void take(struct load *l, const struct option *o, const char *value)
+static void take(struct config_loader *l, const struct config_option *o, const char *value)
 {
     const size_t row = (size_t)(o - option_table);
     struct config_origin *origin = &l->config.origins[row];
@@ -151,7 +151,7 @@ static void take(struct load *l, const struct option *o, const char *value)
 
 /* Returns how much a misspelt variable name differs from that of an option: 0 is the best match,
  * and UINT32_MAX means that it was not meant for this option. */
-static uint32_t unlikeness(const char *name, const struct option *o)
+static uint32_t unlikeness(const char *name, const struct config_option *o)
 {
     enum { TYPO_MAX = 2 };
     const struct config_option_info info = option_info(o);
@@ -170,9 +170,9 @@ static uint32_t unlikeness(const char *name, const struct option *o)
     return is_beginning ? 1 : distance;
 }
 
-static void warn_of_name(struct load *l, const char *name)
+static void warn_of_name(struct config_loader *l, const char *name)
 {
-    const struct option *best = NULL;
+    const struct config_option *best = NULL;
     uint32_t best_unlikeness = UINT32_MAX;
 
     for (size_t i = 0; i < OPTIONS; i++) {
@@ -193,7 +193,7 @@ static void warn_of_name(struct load *l, const char *name)
     }
 }
 
-static void read_variable(struct load *l, const char *name, const char *value)
+static void read_variable(struct config_loader *l, const char *name, const char *value)
 {
     if (*value == 0 || is_foreign(name, value)) { /* compose makes an unset ${X} empty */
         return;
@@ -208,7 +208,7 @@ static void read_variable(struct load *l, const char *name, const char *value)
     warn_of_name(l, name);
 }
 
-void load_environment(struct load *l)
+void load_environment(struct config_loader *l)
 {
     for (char **entry = environ; entry && *entry; entry++) {
         if (strncmp(*entry, PREFIX, strlen(PREFIX)) == 0 && strchr(*entry, '=')) {

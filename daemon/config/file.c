@@ -28,8 +28,8 @@ enum {
 #define BLANKS " \t"
 #define SPACES " \t\v\f"
 
-struct reader {
-    struct load *load;
+struct config_reader {
+    struct config_loader *load;
     struct text_reader lines;
     char text[LINE_BYTES_MAX + 1]; /* of the current line */
     const char *value;             /* in `text` */
@@ -37,9 +37,9 @@ struct reader {
     bool skip; /* the section is unknown or malformed: one error is enough */
 };
 
-static struct place here(const struct reader *r)
+static struct value_place here(const struct config_reader *r)
 {
-    return (struct place){.line = (int)r->lines.number};
+    return (struct value_place){.line = (int)r->lines.number};
 }
 
 static bool is_blank_or_comment(const char *text)
@@ -50,7 +50,7 @@ static bool is_blank_or_comment(const char *text)
 
 /* Handles a section header, where `text` begins with '['. After an unknown or malformed one, the
  * lines up to the next section are skipped. */
-static void enter_section(struct reader *r, const char *text)
+static void enter_section(struct config_reader *r, const char *text)
 {
     const char *name = text + 1 + strspn(text + 1, BLANKS);
     size_t size = strcspn(name, "]");
@@ -88,7 +88,7 @@ static void enter_section(struct reader *r, const char *text)
 
 /* Returns true if this line sets a key in a known section. It also handles section headers, and
  * reports a malformed line. */
-static bool accept_line(struct reader *r, const char *text)
+static bool accept_line(struct config_reader *r, const char *text)
 {
     if (is_blank_or_comment(text)) {
         return false;
@@ -125,7 +125,7 @@ static bool accept_line(struct reader *r, const char *text)
 /* Splits the current line: keeps the value in the reader, and writes "key=" to `out` for inih. A
  * key that is cut keeps its last byte, because inih would remove blanks at its end, and the rest
  * could be a known key. */
-static void split_pair(struct reader *r, char *out, size_t out_size)
+static void split_pair(struct config_reader *r, char *out, size_t out_size)
 {
     char *separator = r->text + strcspn(r->text, "=:");
     /* If a line fills the buffer, inih expects more of it. */
@@ -144,7 +144,7 @@ static void split_pair(struct reader *r, char *out, size_t out_size)
  * that inih's line count stays correct. */
 static char *read_line(char *text, int text_size, void *arg)
 {
-    struct reader *r = arg;
+    struct config_reader *r = arg;
     struct text_line line;
 
     rd_assert(text_size > 3);
@@ -165,7 +165,7 @@ static char *read_line(char *text, int text_size, void *arg)
     return text;
 }
 
-static void take_other_key(struct reader *r, const struct config_keys *keys, const char *key)
+static void take_other_key(struct config_reader *r, const struct config_keys *keys, const char *key)
 {
     struct buf hint = BUF_INIT;
 
@@ -189,14 +189,14 @@ static void take_other_key(struct reader *r, const struct config_keys *keys, con
 
 static int take_pair(void *arg, const char *section, const char *key, const char *value)
 {
-    struct reader *r = arg;
+    struct config_reader *r = arg;
 
     (void)section;
     (void)value;
     if (!key) { /* some builds of inih report what they take for a section */
         return 1;
     }
-    const struct option *o = option_find(r->section, key);
+    const struct config_option *o = option_find(r->section, key);
     if (r->load->keys) {
         take_other_key(r, r->load->keys, key);
     } else if (o) {
@@ -211,25 +211,25 @@ static int take_pair(void *arg, const char *section, const char *key, const char
     return 1;
 }
 
-static void parse(struct load *l, const struct buf *content)
+static void parse(struct config_loader *l, const struct buf *content)
 {
-    struct reader r = {.load = l, .lines = text_reader_of(content)};
+    struct config_reader r = {.load = l, .lines = text_reader_of(content)};
     int rc = ini_parse_stream(read_line, &r, take_pair, &r);
 
     if (rc) { /* every line was checked, so this is a different inih */
-        load_error(l, (struct place){.line = rc > 0 ? rc : 0}, "inih cannot parse it (%d)", rc);
+        load_error(l, (struct value_place){.line = rc > 0 ? rc : 0}, "inih cannot parse it (%d)", rc);
     }
 }
 
 /* Returns true if the file is valid UTF-8 text. Reports only the first error, because all other
  * lines are likely to have it too. */
-static bool is_text(struct load *l, const struct buf *content)
+static bool is_text(struct config_loader *l, const struct buf *content)
 {
     uint64_t line;
     const char *error = text_check(content, &line);
 
     if (error) {
-        load_error(l, (struct place){.line = (int)line}, "%s", error);
+        load_error(l, (struct value_place){.line = (int)line}, "%s", error);
     }
     return !error;
 }
@@ -270,9 +270,9 @@ static bool is_dev_null(const struct stat *st)
 
 /* Reads the configuration file into `content`; a pipe is accepted only with `may_wait`. Returns
  * false after reporting an error. */
-static bool read_file(struct load *l, bool may_wait, struct buf *content)
+static bool read_file(struct config_loader *l, bool may_wait, struct buf *content)
 {
-    const struct place whole = {0};
+    const struct value_place whole = {0};
     struct stat st;
     int fd = open(l->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 
@@ -313,7 +313,7 @@ bool load_is_missing(const char *path)
     return lstat(path, &st) != 0 && errno == ENOENT;
 }
 
-bool load_file(struct load *l, const struct config_source *source)
+bool load_file(struct config_loader *l, const struct config_source *source)
 {
     struct buf content = BUF_INIT;
     const struct buf *text = source->is_piped ? &source->piped : &content;
@@ -332,7 +332,7 @@ bool load_file(struct load *l, const struct config_source *source)
 
 void config_read_keys(const char *path, const struct config_keys *keys, struct buf *errors)
 {
-    struct load l = {.path = path, .keys = keys, .errors = errors};
+    struct config_loader l = {.path = path, .keys = keys, .errors = errors};
 
     (void)load_file(&l, &(struct config_source){0});
 }
@@ -347,7 +347,7 @@ int config_source_open(struct config_source *source, const char *path, struct bu
     if (!source->is_piped) {
         return 0;
     }
-    struct load l = {.path = source->path, .errors = errors};
+    struct config_loader l = {.path = source->path, .errors = errors};
     return read_file(&l, true, &source->piped) ? 0 : -RD_ECONFIG;
 }
 

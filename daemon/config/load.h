@@ -1,7 +1,7 @@
 /* load.h - the steps of config_load(), for the files of this directory only.
  *
  * config_load() reads the file (file.c), the -o options (load.c) and the variables
- * (environment.c), and then checks the whole (check.c). All steps store values in struct load,
+ * (environment.c), and then checks the whole (check.c). All steps store values in struct config_loader,
  * and report errors by load_error(). */
 #ifndef RAFTD_CONFIG_LOAD_H
 #define RAFTD_CONFIG_LOAD_H
@@ -13,13 +13,13 @@
 #include "config/options.h"
 
 /* Where a value was written. */
-struct place {
+struct value_place {
     int line;                      /* of the file; 0: the whole file */
     const char *text;              /* or the argument of -o; borrowed */
-    const struct option *variable; /* or the variable of this option */
+    const struct config_option *variable; /* or the variable of this option */
 };
 
-struct load {
+struct config_loader {
     const char *path;
     const struct config_keys *keys; /* NULL: those of raftd.conf */
     bool has_no_file;               /* the default file does not exist */
@@ -32,38 +32,38 @@ struct load {
     struct {
         bool given;   /* in the file, by -o or by its variable */
         bool refused; /* a value was refused, so checks of several options skip this one */
-        struct place place;
+        struct value_place place;
     } options[OPTIONS];
-    struct place member_places[CONFIG_FOUNDERS_MAX]; /* for each of config.members */
+    struct value_place member_places[CONFIG_FOUNDERS_MAX]; /* for each of config.members */
     int node_line;                                   /* of "[node]"; 0: it is missing */
 };
 
 /* Appends the prefix of a message about a value: "file:line: ", "-o section.key=value: " or
  * "VARIABLE: ". */
-void load_put_place(const char *path, struct place place, struct buf *out);
-void load_error(struct load *l, struct place place, const char *format, ...)
+void load_put_place(const char *path, struct value_place place, struct buf *out);
+void load_error(struct config_loader *l, struct value_place place, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Adds a warning about an option, with the text in `why`. Does nothing if `why` is empty. */
-void load_warning(struct load *l, const struct option *o, struct place place,
+void load_warning(struct config_loader *l, const struct config_option *o, struct value_place place,
                   const struct buf *why);
 
 char *load_trim(char *text, const char *blanks); /* removes these at both ends */
 /* Checks and stores one value, as the user wrote it. */
-void load_value(struct load *l, const struct option *o, const char *typed, struct place place);
+void load_value(struct config_loader *l, const struct config_option *o, const char *typed, struct value_place place);
 /* Checks and stores the argument of one -o, which is "section.key=value". */
-void load_override(struct load *l, const char *typed);
+void load_override(struct config_loader *l, const char *typed);
 
 /* Reads the configuration file. Returns false after reporting that it cannot be read; the caller
  * should then not report missing options. */
-bool load_file(struct load *l, const struct config_source *source);
+bool load_file(struct config_loader *l, const struct config_source *source);
 bool load_is_missing(const char *path);
 
 /* Reads the variables of the options that are not set yet, and warns of misspelt ones. */
-void load_environment(struct load *l);
+void load_environment(struct config_loader *l);
 
 /* Computes options that depend on others, and checks options that depend on each other. Checks
  * nothing if a line could not be understood, because the missing or wrong value may be on that
  * line. */
-void load_check(struct load *l);
+void load_check(struct config_loader *l);
 
 #endif

@@ -15,7 +15,7 @@
 
 /* A table, in the order of --dump-config and of the manual. */
 /* clang-format off */
-const struct option option_table[OPTIONS] = {
+const struct config_option option_table[OPTIONS] = {
     {"node", "id", "",
      "Number of this node, 1..4294967295. Each node of a cluster has its own number. It cannot "
      "be changed while the node is in a cluster. A node with empty data may be added with the "
@@ -265,7 +265,7 @@ bool option_is_named(const char *name, const char *typed)
     return *name == *typed;
 }
 
-const struct option *option_find(const char *section, const char *key)
+const struct config_option *option_find(const char *section, const char *key)
 {
     for (size_t i = 0; i < OPTIONS; i++) {
         if (option_is_named(option_table[i].section, section) &&
@@ -370,7 +370,7 @@ void option_suggest_key(const char *section, const char *key, struct buf *out)
     }
 }
 
-struct config_option_info option_info(const struct option *o)
+struct config_option_info option_info(const struct config_option *o)
 {
     struct config_option_info info = {
         .section = o->section,
@@ -399,7 +399,7 @@ void config_each_option(config_option_cb *cb, void *arg)
 
 /* Returns true if an option has the same values in both configurations, as --dump-config prints
  * them. */
-static bool is_same(const struct option *o, const struct config *a, const struct config *b)
+static bool is_same(const struct config_option *o, const struct config *a, const struct config *b)
 {
     uint32_t lines = option_value_count(o, a);
     struct buf text_a = BUF_INIT;
@@ -432,7 +432,7 @@ void config_each_change(const struct config *old, const struct config *fresh, co
 void config_take_reloadable(const struct config *fresh, struct config *in_force)
 {
     for (size_t i = 0; i < OPTIONS; i++) {
-        const struct option *o = &option_table[i];
+        const struct config_option *o = &option_table[i];
         if (o->flags & OPTION_RELOADABLE) {
             memcpy((char *)in_force + o->offset, (const char *)fresh + o->offset, o->size);
         }

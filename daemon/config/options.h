@@ -1,5 +1,5 @@
 /* options.h - the table of options. The parser, the defaults, --dump-config, the manuals and the
- * tests read it. A new key needs a new row. If no `enum option_kind` fits its values, it also
+ * tests read it. A new key needs a new row. If no `enum config_option_kind` fits its values, it also
  * needs a new kind.
  *
  * For the files of this directory only. Threads: any (the table is constant). */
@@ -12,7 +12,7 @@
 #include "base/buf.h"
 #include "config/config.h"
 
-enum option_kind {
+enum config_option_kind {
     OPTION_ID,        /* uint32_t, low..high */
     OPTION_COUNT,     /* uint64_t, low..high */
     OPTION_DURATION,  /* uint64_t milliseconds, low..high */
@@ -41,29 +41,29 @@ enum {
     OPTION_ACCESS = 32, /* it restricts who may use a port or socket */
 };
 
-struct option {
+struct config_option {
     const char *section, *key;
     const char *default_text; /* "": not set, or computed as the help says */
     const char *help;         /* whole sentences; --dump-config wraps them */
     uint64_t low, high;       /* limits of numbers, durations and sizes */
     size_t offset, size;      /* of the field in struct config */
-    enum option_kind kind;
+    enum config_option_kind kind;
     unsigned flags;
 };
 
 enum { OPTIONS = 47 };
-extern const struct option option_table[OPTIONS];
+extern const struct config_option option_table[OPTIONS];
 static_assert((int)OPTIONS <= (int)CONFIG_OPTIONS_MAX, "each option has its origin");
 
 /* Returns the public description of an option, with the name of its environment variable. */
-struct config_option_info option_info(const struct option *o);
+struct config_option_info option_info(const struct config_option *o);
 
 /* Returns true if `typed` is a spelling of `name`. Case does not matter, and '_', '-' and a blank
  * are alike. */
 bool option_is_named(const char *name, const char *typed);
 
 /* Returns the option with this section and key, or NULL. */
-const struct option *option_find(const char *section, const char *key);
+const struct config_option *option_find(const char *section, const char *key);
 bool option_is_section(const char *section);
 
 /* Appends a hint on an unknown section or key to an error message: the most similar name, or the
@@ -76,11 +76,11 @@ void option_suggest_among(const char *section, const char *const *names, const c
 /* Stores a value that typed_read() has read. For a repeatable option it adds one, and "" removes
  * all before it. 0, or -RD_EINVALID with the reason and the remedy appended to `why`; then `c`
  * is unchanged. */
-int option_set(const struct option *o, const char *value, struct config *c, struct buf *why);
+int option_set(const struct config_option *o, const char *value, struct config *c, struct buf *why);
 
 /* option_value_count() returns the number of an option's values (0 only for an empty repeatable option).
  * option_print() appends the `nth` value in the form that option_set() reads. */
-uint32_t option_value_count(const struct option *o, const struct config *c);
-void option_print(const struct option *o, const struct config *c, uint32_t nth, struct buf *out);
+uint32_t option_value_count(const struct config_option *o, const struct config *c);
+void option_print(const struct config_option *o, const struct config *c, uint32_t nth, struct buf *out);
 
 #endif

@@ -16,12 +16,12 @@
 #include "base/utf8.h"
 #include "config/options.h"
 
-static void *field_of(const struct option *o, struct config *c)
+static void *field_of(const struct config_option *o, struct config *c)
 {
     return (char *)c + o->offset;
 }
 
-static const void *field_in(const struct option *o, const struct config *c)
+static const void *field_in(const struct config_option *o, const struct config *c)
 {
     return (const char *)c + o->offset;
 }
@@ -222,7 +222,7 @@ static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct
     return is_valid ? 0 : -RD_EINVALID;
 }
 
-static int set_list(const struct option *o, const char *value, struct config *c, struct buf *why)
+static int set_list(const struct config_option *o, const char *value, struct config *c, struct buf *why)
 {
     struct config_list *list = field_of(o, c);
     bool is_group = o->kind == OPTION_CGROUP;
@@ -258,7 +258,7 @@ static int set_list(const struct option *o, const char *value, struct config *c,
     return 0;
 }
 
-static int add_name(const struct option *o, struct application_list *list, const char *name,
+static int add_name(const struct config_option *o, struct application_list *list, const char *name,
                     int size, struct buf *why)
 {
     if (o->kind == OPTION_WORDS && (size == 0 || size >= APPLICATION_NAME_SIZE)) {
@@ -288,7 +288,7 @@ static int add_name(const struct option *o, struct application_list *list, const
 
 /* Parses a list of names, separated by commas or blanks, into the option's field. Returns 0, or
  * -RD_EINVALID with a reason. */
-static int set_names(const struct option *o, const char *value, struct config *c, struct buf *why)
+static int set_names(const struct config_option *o, const char *value, struct config *c, struct buf *why)
 {
     struct application_list list = {.is_set = *value != 0};
 
@@ -312,7 +312,7 @@ static void print_names(const struct application_list *list, struct buf *out)
     }
 }
 
-static int set_text(const struct option *o, const char *value, struct config *c, struct buf *why)
+static int set_text(const struct config_option *o, const char *value, struct config *c, struct buf *why)
 {
     size_t size = strlen(value);
 
@@ -326,7 +326,7 @@ static int set_text(const struct option *o, const char *value, struct config *c,
 }
 
 /* Writes a number the way users write it for this kind of option. */
-static struct human_text number_text(enum option_kind kind, uint64_t value)
+static struct human_text number_text(enum config_option_kind kind, uint64_t value)
 {
     struct human_text out = {""};
 
@@ -340,7 +340,7 @@ static struct human_text number_text(enum option_kind kind, uint64_t value)
     return out;
 }
 
-static int set_number(const struct option *o, const char *value, struct config *c, struct buf *why)
+static int set_number(const struct config_option *o, const char *value, struct config *c, struct buf *why)
 {
     static const char *const expected[] = {
         [OPTION_ID] = "number; write decimal digits",
@@ -420,7 +420,7 @@ static int check_writable(const char *value, struct buf *why)
     return 0;
 }
 
-int option_set(const struct option *o, const char *value, struct config *c, struct buf *why)
+int option_set(const struct config_option *o, const char *value, struct config *c, struct buf *why)
 {
     if (*value == 0 && !(o->flags & OPTION_EMPTY_OK)) {
         buf_put_str(why, "has no value; write one");
@@ -474,7 +474,7 @@ int option_set(const struct option *o, const char *value, struct config *c, stru
                : 0;
 }
 
-uint32_t option_value_count(const struct option *o, const struct config *c)
+uint32_t option_value_count(const struct config_option *o, const struct config *c)
 {
     if (o->kind == OPTION_MEMBER) {
         return c->members_count;
@@ -482,7 +482,7 @@ uint32_t option_value_count(const struct option *o, const struct config *c)
     return o->flags & OPTION_REPEATABLE ? ((const struct config_list *)field_in(o, c))->count : 1;
 }
 
-void option_print(const struct option *o, const struct config *c, uint32_t nth, struct buf *out)
+void option_print(const struct config_option *o, const struct config *c, uint32_t nth, struct buf *out)
 {
     char address[UNITS_ADDRESS_SIZE];
 

@@ -8,7 +8,7 @@
 
 /* ---- What a value may be, as the tables write it ---- */
 
-enum value_kind {
+enum completion_kind {
     VALUE_TEXT,
     VALUE_FILE,
     VALUE_DIRECTORY,
@@ -19,11 +19,11 @@ enum value_kind {
 };
 
 /* Returns the kind of value that a placeholder in the help, such as FILE, stands for. */
-static enum value_kind kind_of(const char *placeholder)
+static enum completion_kind kind_of(const char *placeholder)
 {
     static const struct {
         const char *name;
-        enum value_kind kind;
+        enum completion_kind kind;
     } kinds[] = {{"FILE", VALUE_FILE},
                  {"PATH", VALUE_FILE},
                  {"DIR|CMD", VALUE_FILE},
@@ -48,7 +48,7 @@ static enum value_kind kind_of(const char *placeholder)
     return VALUE_TEXT;
 }
 
-static enum value_kind option_kind(const struct option *o)
+static enum completion_kind option_kind(const struct option *o)
 {
     /* For some options, "D" is a duration and not a directory. */
     return o->kind == OPTION_TEXT ? kind_of(o->value) : VALUE_TEXT;
@@ -80,7 +80,7 @@ struct shell { /* the code with which a shell offers the values of each kind */
     const char *words_begin, *words_end; /* around a list of words */
 };
 
-static void put_action(struct buf *out, const struct shell *shell, enum value_kind kind)
+static void put_action(struct buf *out, const struct shell *shell, enum completion_kind kind)
 {
     static void (*const put_words[])(struct buf *) = {[VALUE_COMMAND] = put_names,
                                                       [VALUE_LEVEL] = put_levels,

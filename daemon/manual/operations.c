@@ -84,12 +84,12 @@ static void put_field(struct buf *out, const struct flat_field *f)
 int operations_put_answers(const char *word, struct buf *out)
 {
     const struct port *port = port_find(word);
-    struct fields fields;
+    struct flat_fields fields;
 
     if (!port) {
         return -1;
     }
-    const struct schemas schemas = port_schemas(port);
+    const struct schema_set schemas = port_schemas(port);
     for (size_t i = 0; i < schemas.count; i++) {
         schema_fields(schemas.items[i], &fields);
         if (fields.count == 0) {

@@ -39,10 +39,10 @@ static void put_option(struct buf *out, const struct option *o, const char *help
     roff_put_text(out, help);
 }
 
-static void put_terms(struct buf *out, const struct term *terms)
+static void put_terms(struct buf *out, const struct help_term *terms)
 {
     buf_put_str(out, ".Pp\n.Bl -tag -width Ds -compact\n");
-    for (const struct term *t = terms; t->word; t++) {
+    for (const struct help_term *t = terms; t->word; t++) {
         buf_put_str(out, ".It Li ");
         roff_put_word(out, t->word);
         buf_put_u8(out, '\n');

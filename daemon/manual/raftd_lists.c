@@ -6,14 +6,14 @@
 #include "ports/api/api.h"
 #include "raftd/show/metrics.h"
 
-struct options {
+struct option_printer {
     struct buf *out;
     const char *section; /* of the last option */
 };
 
 static void option_cb(void *arg, const struct config_option_info *info)
 {
-    struct options *o = arg;
+    struct option_printer *o = arg;
 
     if (strcmp(o->section, info->section) != 0) {
         buf_printf(o->out, "%s.Ss Section [%s]\\&\n.Bl -tag -width Ds\n",
@@ -35,7 +35,7 @@ static void option_cb(void *arg, const struct config_option_info *info)
 
 static int put_options(const char *word, struct buf *out)
 {
-    struct options o = {.out = out, .section = ""};
+    struct option_printer o = {.out = out, .section = ""};
 
     config_each_option(option_cb, &o);
     buf_put_str(out, ".El\n");

@@ -91,7 +91,7 @@ struct conn {
     bool has_begun;              /* the TCP connection exists, or has existed */
     bool speaks_plain;           /* the handshake has shown that the peer has no TLS */
     bool is_foreign;             /* the peer is a raftd whose TLS settings do not match ours */
-    struct peer_signs signs;     /* what a failed handshake revealed about the peer */
+    struct peer_dial_failure signs;     /* what a failed handshake revealed about the peer */
     char peer[SOCKET_TEXT_SIZE]; /* ip:port */
     char host[SOCKET_HOST_SIZE]; /* ip */
 };

@@ -236,7 +236,7 @@ void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops,
     rd_assert(!event_assign(&d->timer, env->base, -1, 0, next_is_due, d));
 }
 
-void dial_start(struct dial *d, const struct dial_manner *manner)
+void dial_start(struct dial *d, const struct dial_options *manner)
 {
     d->manner = *manner;
     d->code = 0;

@@ -27,7 +27,7 @@ struct dial_ops {
     void (*failed)(void *arg, int code, const char *why); /* a sentence for each address */
 };
 
-struct dial_manner {
+struct dial_options {
     struct tls_context *tls; /* borrowed until the dial ends; NULL: no TLS */
     bool plain_too;          /* an address without TLS is dialled again without it */
     uint32_t user_timeout_ms;
@@ -50,7 +50,7 @@ struct dial {
     struct conn_env *env;
     const struct dial_ops *ops;
     void *arg;
-    struct dial_manner manner;
+    struct dial_options manner;
     struct event timer; /* for the next address */
     struct dial_address addresses[DIAL_ADDRESSES_MAX];
     uint32_t count;
@@ -60,7 +60,7 @@ struct dial {
     bool is_hurried;            /* that connection has a short deadline, because others wait */
     union ip_address winner;    /* the last accepted address, or all zeros. It is dialled first */
     int code;                   /* of the first failure; 0: no address has failed */
-    struct peer_signs signs;    /* what the failures at all addresses revealed */
+    struct peer_dial_failure signs;    /* what the failures at all addresses revealed */
     bool has_met_stranger;      /* another node is at the recalled address */
     char why[DIAL_WHY_SIZE];
     char silent[SOCKET_TEXT_SIZE]; /* an address that a later one has overtaken, or "" */
@@ -74,7 +74,7 @@ bool dial_take(struct dial *d, const struct address_list *list, bool recalls);
 bool dial_lacks(const struct dial *d, const struct address_list *list);
 /* Returns true if the dial has an address that the list lacks. */
 bool dial_exceeds(const struct dial *d, const struct address_list *list);
-void dial_start(struct dial *d, const struct dial_manner *manner);
+void dial_start(struct dial *d, const struct dial_options *manner);
 void dial_stop(struct dial *d);
 void dial_accept(struct dial *d); /* records the connected address as the winner */
 /* Rejects the connection that the owner got and has closed, and continues with the other addresses.

@@ -70,7 +70,7 @@ bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation)
 
 /* ---- The peer's hello ---- */
 
-enum said_news net_said(struct net *n, struct said *s, const struct peer_hello *hello)
+enum hello_novelty net_said(struct net *n, struct hello_tracker *s, const struct peer_hello *hello)
 {
     mono_ms now = mono_now_ms();
     uint64_t was = s->hash;

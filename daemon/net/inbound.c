@@ -290,7 +290,7 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
     if (!in->id && uuid_is_set(&hello->cluster) && !hello->empty) {
         inbound_report_caller(in, &hello->cluster);
     }
-    const enum said_news news = net_said(in->net, &in->said, hello);
+    const enum hello_novelty news = net_said(in->net, &in->said, hello);
     const bool is_own = net_is_own_hello(in->net, hello);
     if (news == SAID_TOO_OFTEN) {
         inbound_protocol_error(in, "more than 100 hellos within a second");

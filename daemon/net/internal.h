@@ -48,12 +48,12 @@ enum {
 };
 
 /* Tracks the hellos that the peer has sent on one connection. */
-struct said {
+struct hello_tracker {
     uint64_t hash;   /* of the last hello; 0: none yet */
     mono_ms since;   /* beginning of a window of one second */
     uint32_t within; /* hellos in it */
 };
-enum said_news { SAID_NEW, SAID_AGAIN, SAID_TOO_OFTEN };
+enum hello_novelty { SAID_NEW, SAID_AGAIN, SAID_TOO_OFTEN };
 
 /* ---- Dialled side (link.c) ---- */
 
@@ -107,7 +107,7 @@ struct link {
     bool is_urgent; /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
     uint32_t backoff_ms; /* the next wait, before jitter */
     uint32_t tries;      /* attempts since the link was up */
-    struct said said;
+    struct hello_tracker said;
     struct peer_hello *hello; /* the peer's last hello on this connection; NULL: none yet */
     uint64_t sent_hash;            /* hash of our last hello on this connection */
     uint64_t dialled;         /* net->order when this connection began */
@@ -121,7 +121,7 @@ struct link {
     bool report_down;   /* net_ops.link_down has to be called */
     bool report_failed; /* net_ops.failed has to be called, with the next three fields */
     int failed_code;
-    struct peer_signs failed_signs;
+    struct peer_dial_failure failed_signs;
     char failed[NET_WHY_SIZE];
     char why[NET_WHY_SIZE]; /* why there is no link; "" while it is up */
 };
@@ -183,7 +183,7 @@ struct inbound {
     bool inside;       /* in net->accepted, not in net->strangers */
     enum node_relation relation;
     struct peer_hello *hello; /* the peer's last hello; NULL: none yet */
-    struct said said;
+    struct hello_tracker said;
     uint64_t heard; /* net->order at its first hello */
     uint64_t sent_hash;  /* hash of our last hello on this connection */
 };
@@ -266,7 +266,7 @@ void net_greet(struct net *n);
 bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation);
 /* Counts a hello from the peer, and returns whether it is new, a repetition, or over the rate
  * limit. */
-enum said_news net_said(struct net *n, struct said *s, const struct peer_hello *hello);
+enum hello_novelty net_said(struct net *n, struct hello_tracker *s, const struct peer_hello *hello);
 bool net_is_own_hello(const struct net *n, const struct peer_hello *hello);
 /* Asks net_ops.check() whether a peer's hello is acceptable. Returns 0, or the error code, which is
  * also stored in `refusal`. */

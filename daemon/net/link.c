@@ -362,7 +362,7 @@ static void link_hello(struct link *l, const struct peer_hello *hello)
         link_try_next_address(l, -RD_ENOT_FOUND, l->why);
         return;
     }
-    enum said_news news = net_said(n, &l->said, hello);
+    enum hello_novelty news = net_said(n, &l->said, hello);
     if (news == SAID_TOO_OFTEN) {
         n->stats.bad_frames++;
         link_set_why(l, "%s says hello more than %d times within a second", l->conn->peer,
@@ -439,7 +439,7 @@ static void link_connected(struct link *l)
         return;
     }
     link_set_state(l, LINK_HELLO);
-    l->said = (struct said){0};
+    l->said = (struct hello_tracker){0};
     link_put_first_hello(l);
     conn_flush(l->conn);
 }
@@ -521,7 +521,7 @@ static void link_dial_failed(void *arg, int code, const char *why)
 static void link_connect(struct link *l)
 {
     const struct conn_env *env = &l->net->conns;
-    const struct dial_manner manner = {.tls = l->trial.kind ? l->trial.tls : env->tls,
+    const struct dial_options manner = {.tls = l->trial.kind ? l->trial.tls : env->tls,
                                        .plain_too =
                                            l->trial.kind ? l->trial.plain_too : env->plain_too,
                                        .user_timeout_ms = l->net->config.user_timeout_ms,
@@ -554,7 +554,7 @@ static void link_begin_attempt(struct link *l)
 {
     (void)event_del(&l->timer);
     l->tries++;
-    l->dial.signs = (struct peer_signs){0};
+    l->dial.signs = (struct peer_dial_failure){0};
     l->refused = l->unreachable = false;
     link_set_state(l, LINK_RESOLVING);
 }

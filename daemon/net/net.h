@@ -70,7 +70,7 @@ struct net_ops {
      * link_down is; after several attempts it reports the last one. code: -RD_EUNREACHABLE, or
      * the code of the refusal, ours or the peer's (so -RD_EREMOVED may mean that we told the
      * peer). `why` is one sentence for an operator, with the address; borrowed. */
-    void (*failed)(void *arg, raft_id peer, int code, const char *why, struct peer_signs signs);
+    void (*failed)(void *arg, raft_id peer, int code, const char *why, struct peer_dial_failure signs);
     /* The last dial to this target has failed, and no connection from it is left: its process has
      * probably ended. Called as link_down is, after the peer's last messages, and again after each
      * further dial. */
@@ -121,14 +121,14 @@ void net_set_targets(struct net *n, const struct node_target *targets, uint32_t 
 
 /* A probe dials an address only to learn which node runs there. It calls nothing of net_ops but
  * `greeting`. Close it before net_close(). */
-struct net_found {
+struct net_probe_outcome {
     raft_id id;      /* 0: not known */
     int code;        /* as for net_ops.failed; 0: the probe has not failed */
     const char *why; /* borrowed from the probe */
-    struct peer_signs signs;
+    struct peer_dial_failure signs;
 };
 struct link *net_probe_open(struct net *n, const char *address);
-struct net_found net_probe_result(const struct link *probe);
+struct net_probe_outcome net_probe_result(const struct link *probe);
 void net_probe_close(struct link *probe);
 
 /* Starts trial connections that test whether the links that are up could be made again in both

@@ -53,7 +53,7 @@ static uint64_t slack_us(uint32_t trip_us)
 
 /* Adjusts the window to the link's speed, measured by the bytes acknowledged since the last sample.
  * Call it only if more bytes were waiting during all that time. */
-static void sample(struct pace *p, const struct pace_sight *sight)
+static void sample(struct pace *p, const struct pace_tcp_info *sight)
 {
     uint64_t took_us = sight->now_us - p->since_us;
     uint64_t bytes = sight->acked - p->acked;
@@ -70,7 +70,7 @@ static void sample(struct pace *p, const struct pace_sight *sight)
     p->acked = sight->acked;
 }
 
-size_t pace_update(struct pace *p, const struct pace_sight *sight)
+size_t pace_update(struct pace *p, const struct pace_tcp_info *sight)
 {
     p->out_max = sight->out;
     if (p->is_short && p->since_us) {
@@ -94,7 +94,7 @@ size_t pace_allowed(struct pace *p, int fd)
     if (ioctl(fd, SIOCOUTQ, &out) || getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size)) {
         return SIZE_MAX; /* not a TCP socket */
     }
-    return pace_update(p, &(struct pace_sight){.now_us = mono_now_us(),
+    return pace_update(p, &(struct pace_tcp_info){.now_us = mono_now_us(),
                                              .acked = info.tcpi_bytes_acked,
                                              .out = (size_t)out,
                                              .trip_us = info.tcpi_min_rtt});

@@ -42,7 +42,7 @@ void pace_wrote(struct pace *p, size_t size);
 void pace_is_short(struct pace *p, bool is_short);
 
 /* What the kernel knows about a connection. */
-struct pace_sight {
+struct pace_tcp_info {
     uint64_t now_us;
     uint64_t acked;   /* bytes since the connection began */
     size_t out;       /* bytes written and not acknowledged */
@@ -50,6 +50,6 @@ struct pace_sight {
 };
 /* Updates the window from the kernel's figures, and returns how many bulk bytes may be written now.
  * This is pace_allowed() without the system calls. */
-size_t pace_update(struct pace *p, const struct pace_sight *sight);
+size_t pace_update(struct pace *p, const struct pace_tcp_info *sight);
 
 #endif

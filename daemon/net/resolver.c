@@ -33,8 +33,8 @@ struct resolver_request {
     void *arg;
 };
 
-struct lookup {
-    LIST_ENTRY(lookup) entry;
+struct name_lookup {
+    LIST_ENTRY(name_lookup) entry;
     char host[UNITS_HOST_SIZE];
     struct event *readable; /* on the read end of the pipe */
     LIST_HEAD(, resolver_request) requests;
@@ -42,7 +42,7 @@ struct lookup {
 
 struct resolver {
     struct event_base *base;
-    LIST_HEAD(, lookup) lookups;
+    LIST_HEAD(, name_lookup) lookups;
 };
 
 /* Makes this thread ask the next name server after 1 s of silence, with the same total time.
@@ -96,7 +96,7 @@ void resolver_cancel(struct resolver_request *request)
 }
 
 /* Frees a lookup that is in no list, with the requests that it still has. */
-static void lookup_free(struct lookup *lookup)
+static void lookup_free(struct name_lookup *lookup)
 {
     const int fd = event_get_fd(lookup->readable);
 
@@ -113,7 +113,7 @@ static void lookup_free(struct lookup *lookup)
  * start the next lookup. */
 static void lookup_finished(evutil_socket_t fd, short what, void *arg)
 {
-    struct lookup *lookup = arg;
+    struct name_lookup *lookup = arg;
     struct lookup_result result;
 
     (void)what;
@@ -131,7 +131,7 @@ static void lookup_finished(evutil_socket_t fd, short what, void *arg)
 
 /* Starts a thread that resolves `name`. Returns NULL if the process has no descriptor or thread
  * left. */
-static struct lookup *lookup_start(struct resolver *r, const struct host_port *name)
+static struct name_lookup *lookup_start(struct resolver *r, const struct host_port *name)
 {
     pthread_t thread;
     int ends[2];
@@ -149,7 +149,7 @@ static struct lookup *lookup_start(struct resolver *r, const struct host_port *n
         return NULL;
     }
     (void)pthread_detach(thread);
-    struct lookup *lookup = mem_zalloc(sizeof *lookup);
+    struct name_lookup *lookup = mem_zalloc(sizeof *lookup);
     memcpy(lookup->host, name->host, sizeof lookup->host);
     lookup->readable = event_new(r->base, ends[0], EV_READ, lookup_finished, lookup);
     rd_assert(lookup->readable && event_add(lookup->readable, NULL) == 0);
@@ -157,9 +157,9 @@ static struct lookup *lookup_start(struct resolver *r, const struct host_port *n
     return lookup;
 }
 
-static struct lookup *lookup_find_or_start(struct resolver *r, const struct host_port *name)
+static struct name_lookup *lookup_find_or_start(struct resolver *r, const struct host_port *name)
 {
-    struct lookup *lookup;
+    struct name_lookup *lookup;
 
     LIST_FOREACH (lookup, &r->lookups, entry) {
         if (strcasecmp(lookup->host, name->host) == 0) {
@@ -178,7 +178,7 @@ struct resolver_request *resolver_ask(struct resolver *r, const struct host_port
         cb(arg, &answer);
         return NULL;
     }
-    struct lookup *lookup = lookup_find_or_start(r, name);
+    struct name_lookup *lookup = lookup_find_or_start(r, name);
     if (!lookup) {
         answer.why = "this process has reached its limit of descriptors or threads";
         cb(arg, &answer);
@@ -200,7 +200,7 @@ struct resolver *resolver_new(struct event_base *base)
 
 void resolver_free(struct resolver *r)
 {
-    for (struct lookup *lookup = LIST_FIRST(&r->lookups), *next; lookup; lookup = next) {
+    for (struct name_lookup *lookup = LIST_FIRST(&r->lookups), *next; lookup; lookup = next) {
         next = LIST_NEXT(lookup, entry);
         lookup_free(lookup);
     }

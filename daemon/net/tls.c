@@ -23,7 +23,7 @@ struct tls {
     bool is_head_checked; /* the first byte was checked, and is TLS */
     bool plain;
     bool foreign;
-    struct peer_signs signs;
+    struct peer_dial_failure signs;
     bool wants_write;
     char why[TLS_WHY_SIZE];
 };
@@ -66,21 +66,21 @@ void tls_allow_http2(struct tls *t)
 /* ---- Error messages ---- */
 
 /* The error phrases for one kind of peer: a member or an HTTP client. */
-struct words {
+struct tls_phrases {
     const char *plain;             /* the bytes are not TLS */
     const char *alpn;              /* TLS with another protocol inside */
     const char *unknown_ca; /* the peer does not know the CA of our certificate */
     const char *bad_certificate;   /* the peer refuses our certificate; its reason follows */
 };
 
-static const struct words member_words = {
+static const struct tls_phrases member_words = {
     .plain = "speaks no TLS; set [tls] there, or take it away here",
     .alpn = "speaks TLS, but not " TLS_ALPN,
     .unknown_ca = "refuses our certificate: the CA that signed it is not in tls.ca there",
     .bad_certificate = "refuses our certificate: ",
 };
 
-static const struct words client_words = {
+static const struct tls_phrases client_words = {
     .plain = "speaks no TLS; write https:// there, or set https = no here",
     .alpn = "speaks TLS, but not " TLS_ALPN_WEB,
     .unknown_ca = "refuses our certificate: it does not know the CA; give it tls.ca "
@@ -89,7 +89,7 @@ static const struct words client_words = {
         "refuses our certificate; is the host name that it asked for in there? It says: ",
 };
 
-static const struct words *words_of(const struct tls *t)
+static const struct tls_phrases *words_of(const struct tls *t)
 {
     return t->end == TLS_SERVES ? &client_words : &member_words;
 }
@@ -364,7 +364,7 @@ const char *tls_why(const struct tls *t)
     return t->why;
 }
 
-struct peer_signs tls_signs(const struct tls *t)
+struct peer_dial_failure tls_signs(const struct tls *t)
 {
     return t->signs;
 }

@@ -138,7 +138,7 @@ void tls_finish(struct tls *t);
 /* Returns what the peer did wrong after -RD_ETLS, as a phrase that follows its name: "shows no
  * certificate". */
 const char *tls_why(const struct tls *t);
-struct peer_signs tls_signs(const struct tls *t);
+struct peer_dial_failure tls_signs(const struct tls *t);
 /* Returns true if the peer did not speak TLS at all, and so may understand plain text. */
 bool tls_is_plain(const struct tls *t);
 /* Returns true if a raftd has dialled us and refused our certificate, because it trusts another

@@ -55,14 +55,14 @@ static void put_option(struct buf *out, const struct option *o, const char *help
     end_entry(out, begin, help);
 }
 
-static void put_terms(struct buf *out, const struct term *terms)
+static void put_terms(struct buf *out, const struct help_term *terms)
 {
     size_t width = 0;
 
-    for (const struct term *t = terms; t->word; t++) {
+    for (const struct help_term *t = terms; t->word; t++) {
         width = max_u64(width, strlen(t->word));
     }
-    for (const struct term *t = terms; t->word; t++) {
+    for (const struct help_term *t = terms; t->word; t++) {
         buf_printf(out, "  %-*s  ", (int)width, t->word);
         put_wrapped(out, t->meaning, width + 4);
     }

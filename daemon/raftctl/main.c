@@ -106,7 +106,7 @@ int main(int argc, char **argv)
     end_as_any_process();
     modules_exclude();
     /* `restore` and `reset` also work on a host whose data is missing or damaged. */
-    config_set_id_places((struct config_id_places){store_node_id, tls_node_id, true});
+    config_set_id_places((struct config_id_readers){store_node_id, tls_node_id, true});
     json_set_alloc_funcs(mem_alloc, mem_free);
     int code = options_parse(command_table, argc > 0 ? (uint32_t)argc - 1 : 0, argv + 1, &inv, &e);
     struct ctl ctl = {

@@ -22,13 +22,13 @@ enum {
     WAITING_MAX = 4096,
 };
 
-struct lookup { /* the background job */
+struct account_lookup { /* the background job */
     struct credentials owner;
     struct account account;
     int code; /* of accounts_user() */
 };
 
-struct result {
+struct cached_decision {
     uid_t uid;
     bool is_allowed;
     mono_ms at; /* time of the lookup; 0 if the entry is free */
@@ -42,8 +42,8 @@ struct waiting_client {
 
 struct api_allow {
     struct background_job *job;
-    struct lookup lookup;
-    struct result cache[CACHE_ROWS];
+    struct account_lookup lookup;
+    struct cached_decision cache[CACHE_ROWS];
     struct waiting_client waiting[WAITING_MAX];
     uint32_t waiting_count;
     struct log_limit log_limit;
@@ -51,7 +51,7 @@ struct api_allow {
 
 static void resolve_account(void *job)
 {
-    struct lookup *l = job;
+    struct account_lookup *l = job;
 
     l->code = accounts_user(NULL, l->owner.uid, &l->account);
     if (l->code == 0) {
@@ -82,9 +82,9 @@ static bool is_allowed(const struct server *s, const struct credentials *owner, 
 
 /* ---- The cache ---- */
 
-static struct result *cached(struct api_allow *a, uid_t uid)
+static struct cached_decision *cached(struct api_allow *a, uid_t uid)
 {
-    for (struct result *r = a->cache; r < a->cache + CACHE_ROWS; r++) {
+    for (struct cached_decision *r = a->cache; r < a->cache + CACHE_ROWS; r++) {
         if (r->at && r->uid == uid) {
             return r;
         }
@@ -92,11 +92,11 @@ static struct result *cached(struct api_allow *a, uid_t uid)
     return NULL;
 }
 
-static struct result *oldest(struct api_allow *a)
+static struct cached_decision *oldest(struct api_allow *a)
 {
-    struct result *found = a->cache;
+    struct cached_decision *found = a->cache;
 
-    for (struct result *r = a->cache; r < a->cache + CACHE_ROWS; r++) {
+    for (struct cached_decision *r = a->cache; r < a->cache + CACHE_ROWS; r++) {
         found = r->at < found->at ? r : found;
     }
     return found;
@@ -104,12 +104,12 @@ static struct result *oldest(struct api_allow *a)
 
 static void take_lookup(struct server *s)
 {
-    struct lookup *l = &s->allow->lookup;
-    struct result *last = cached(s->allow, l->owner.uid);
+    struct account_lookup *l = &s->allow->lookup;
+    struct cached_decision *last = cached(s->allow, l->owner.uid);
     const bool allowed =
         l->code ? last && last->is_allowed : is_allowed(s, &l->owner, l->account.name);
 
-    *(last ? last : oldest(s->allow)) = (struct result){l->owner.uid, allowed, s->now};
+    *(last ? last : oldest(s->allow)) = (struct cached_decision){l->owner.uid, allowed, s->now};
     credentials_done(&l->owner);
 }
 
@@ -137,7 +137,7 @@ static void deny(struct server *s, int fd, const uid_t *uid)
  * to wait for a lookup instead. */
 static bool decide(struct server *s, const struct waiting_client *c, mono_ms now)
 {
-    const struct result *last = cached(s->allow, c->uid);
+    const struct cached_decision *last = cached(s->allow, c->uid);
 
     if (now < c->until && !(last && now < last->at + CACHE_MS)) {
         return false;

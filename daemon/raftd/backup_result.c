@@ -11,12 +11,12 @@
 
 enum { ENCODING = 1 }; /* the start value of the CRC, so that another encoding does not pass */
 
-enum step { BEGUN, SUCCEEDED, FAILED, GIVEN_UP, STEPS };
+enum backup_step { BEGUN, SUCCEEDED, FAILED, GIVEN_UP, STEPS };
 
-static enum step step_of(const struct admin_request *r)
+static enum backup_step step_of(const struct admin_request *r)
 {
     static const char *const words[STEPS] = {"begun", "succeeded", "failed", "given-up"};
-    enum step step = 0;
+    enum backup_step step = 0;
 
     while (step < STEPS && strcmp(words[step], r->text) != 0) {
         step++;
@@ -61,7 +61,7 @@ static void run(void *server, struct admin_call *call, struct admin_request *r)
     struct server *s = server;
     struct server_backup *b = &s->backup;
     const uint64_t now_s = mono_wall_ms() / 1000;
-    const enum step step = step_of(r);
+    const enum backup_step step = step_of(r);
 
     if (step == BEGUN) {
         b->due_s = min_u64(b->due_s ? b->due_s : UINT64_MAX, now_s + r->timeout_ms / 1000);

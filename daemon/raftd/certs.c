@@ -179,7 +179,7 @@ static bool has_to_be_usable(const struct server *s, const struct tls_context *x
            (!tls_context_equals(x, s->certs) && !tls_context_refused_now(s->certs));
 }
 
-int raftd_certs_reload(struct server *s, struct raftd_read *read, struct buf *errors,
+int raftd_certs_reload(struct server *s, struct raftd_config_read *read, struct buf *errors,
                        struct tls_context **out)
 {
     struct tls_context *x = read->reload.certs;

@@ -23,7 +23,7 @@ struct waiter { /* an open `reload` or `check-config` request */
 
 struct file_reader {
     struct background_job *job;
-    struct raftd_read read;
+    struct raftd_config_read read;
     struct cert_poll *cert_poll; /* if not NULL, the job checks certificates instead of reading */
     mono_ms hangs_at;       /* when the read counts as hung; 0 if none runs, or it already does */
     uint32_t views;         /* how many of s->views arrived before the running read */
@@ -36,7 +36,7 @@ struct file_reader {
 
 /* ---- The background job ---- */
 
-static void read_files(struct raftd_read *read)
+static void read_files(struct raftd_config_read *read)
 {
     read->code = config_source_load(read->source, &read->fresh, &read->errors, &read->warnings);
     if (read->code == 0 && read->reloads) {
@@ -58,7 +58,7 @@ static void run_job(void *reader)
     }
 }
 
-static void read_done(struct raftd_read *read)
+static void read_done(struct raftd_config_read *read)
 {
     buf_done(&read->errors);
     buf_done(&read->warnings);
@@ -74,7 +74,7 @@ static void read_done(struct raftd_read *read)
 
 /* ---- Requests ---- */
 
-static void answer_late(struct server *s, struct slot *slot)
+static void answer_late(struct server *s, struct command_slot *slot)
 {
     struct buf why = BUF_INIT;
 
@@ -115,7 +115,7 @@ static void answer_served(struct server *s, bool is_check, int code, struct buf 
 
     for (uint32_t i = 0; i < r->waiters_count; i++) {
         const struct waiter *w = &r->waiters[i];
-        struct slot *slot = commands_slot_find(s, w->token);
+        struct command_slot *slot = commands_slot_find(s, w->token);
 
         if (!slot || !w->is_served || w->is_check != is_check) {
             continue;
@@ -135,7 +135,7 @@ static void sweep_waiters(struct server *s, struct file_reader *r)
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < r->waiters_count; i++) {
-        struct slot *slot = commands_slot_find(s, r->waiters[i].token);
+        struct command_slot *slot = commands_slot_find(s, r->waiters[i].token);
 
         if (slot && s->now >= r->waiters[i].until) {
             answer_late(s, slot);
@@ -157,7 +157,7 @@ static bool contradicts_data(const struct server *s, const struct config *fresh)
            raft_membership(node_raft(s->node))->members_count;
 }
 
-static void show_read(struct server *s, struct raftd_read *read)
+static void show_read(struct server *s, struct raftd_config_read *read)
 {
     const bool is_valid = read->code == 0 && !contradicts_data(s, &read->fresh);
 

@@ -25,7 +25,7 @@ enum inbox_kind {
 struct inbox_item {
     enum inbox_kind kind;
     raft_id from;
-    struct peer_signs signs; /* UNREACHABLE */
+    struct peer_dial_failure signs; /* UNREACHABLE */
     union {
         struct peer_msg message;      /* owned */
         struct peer_hello *hello;     /* owned */
@@ -103,7 +103,7 @@ static int peer_check_copy_cb(void *arg, const struct peer_hello *hello, const c
 /* Queues a failure to connect to a peer. It replaces an earlier failure of that peer in the same
  * turn. */
 static void peer_failed_cb(void *arg, raft_id peer, int code, const char *why,
-                           struct peer_signs signs)
+                           struct peer_dial_failure signs)
 {
     struct inbox_item *item = inbox_find(arg, INBOX_UNREACHABLE, peer);
 

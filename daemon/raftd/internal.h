@@ -126,7 +126,7 @@ void raftd_users_advise(const struct config *config, struct buf *out);
 int raftd_api_open(struct server *s);
 
 /* file_reader.c: keeps s->file, releases s->views, and reloads if s->reload_wanted is set */
-struct raftd_read { /* one read of the configuration, and of the files that it names */
+struct raftd_config_read { /* one read of the configuration, and of the files that it names */
     const struct config_source *source;
     struct config old; /* a copy of the configuration in force */
     bool reloads, checks;
@@ -155,11 +155,11 @@ void raftd_file_close(struct server *s);
 /* reload.c */
 /* Loads the certificates and users that a reload needs into `read->reload`. Runs in the background
  * job. */
-void raftd_reload_read(struct raftd_read *read);
+void raftd_reload_read(struct raftd_config_read *read);
 /* Applies the options that can change at run time. Returns 0, and appends JSON such as
  * {"changed":["node.uri"],"needs_restart":[]} to `said`. Or changes nothing, appends one line per
  * error, and returns -RD_ECONFIG. Both results are also logged. */
-int raftd_reload(struct server *s, struct raftd_read *read, struct buf *said);
+int raftd_reload(struct server *s, struct raftd_config_read *read, struct buf *said);
 extern const struct admin_command raftd_reload_commands[]; /* `log-level` */
 /* Appends the changed options that need a restart, as SECTION.KEY separated by commas. It does no
  * I/O. */
@@ -180,9 +180,9 @@ int raftd_data_check(const struct config *config, const char *path, struct buf *
 void raftd_locks_advise(const struct config *config, const char *path, struct buf *out);
 /* Does the parts of `check-config` that may block, and stores their results in `read->check`. Runs
  * in the background job. */
-void raftd_check_read(struct raftd_read *read);
+void raftd_check_read(struct raftd_config_read *read);
 /* Finishes `check-config` on the loop thread, and appends its JSON answer to `said`. */
-void raftd_check(struct server *s, struct raftd_read *read, struct buf *said);
+void raftd_check(struct server *s, struct raftd_config_read *read, struct buf *said);
 
 /* certs.c: loads the certificates of [tls]. The file names come from `files`, and the cluster name
  * and node id that the certificate must have from `names`. `*out` is NULL without [tls]. Returns 0,
@@ -206,7 +206,7 @@ int raftd_certs_open(struct server *s);
 bool raftd_certs_need_restart(const struct server *s, const struct config *fresh);
 /* Checks the certificates that a reload has read, and moves them from `read` to `*out`, which may
  * become NULL. Returns 0, or -RD_ECONFIG with a line in `errors`. */
-int raftd_certs_reload(struct server *s, struct raftd_read *read, struct buf *errors,
+int raftd_certs_reload(struct server *s, struct raftd_config_read *read, struct buf *errors,
                        struct tls_context **out);
 /* Starts using the certificates `x`, and returns false if they are the same as before. Takes
  * ownership of `x`, which may be NULL. */

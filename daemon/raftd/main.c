@@ -42,7 +42,7 @@ static const char help[] =
     "79 data refused, 80 disk full, 81 I/O error, or an address or a file is not\n"
     "available yet, 70 bug.\n";
 
-struct options {
+struct daemon_options {
     const char *path; /* the value of -c; NULL for the default */
     struct config_source source;
     const char **overrides; /* owned */
@@ -67,7 +67,7 @@ static int print_and_end(const char *text)
     return printed();
 }
 
-static int add_override(struct options *o, const char *text)
+static int add_override(struct daemon_options *o, const char *text)
 {
     const char *equals = strchr(text, '=');
 
@@ -112,7 +112,7 @@ static int unknown_with_value(const char *word)
 
 /* Parses the command line into `o`. Returns 0 to continue, 1 if --help or --version was printed, or
  * a negative code after an error. */
-static int options_parse(int argc, char **argv, struct options *o)
+static int options_parse(int argc, char **argv, struct daemon_options *o)
 {
     int c;
 
@@ -190,7 +190,7 @@ static int ask_for_restart(struct buf *errors)
  * configuration error: its files have worked before, and after a boot an agent may still be writing
  * them. This holds for any fault, because the agent may set the content, owner and mode in any
  * order. */
-static int check_files(const struct options *o, const struct config *config)
+static int check_files(const struct daemon_options *o, const struct config *config)
 {
     struct buf errors = BUF_INIT;
     int code = raftd_files_check(config, o->source.path, &errors);
@@ -205,7 +205,7 @@ static int check_files(const struct options *o, const struct config *config)
     return code;
 }
 
-static int load_config(struct options *o, struct config *config, struct buf *warnings)
+static int load_config(struct daemon_options *o, struct config *config, struct buf *warnings)
 {
     struct buf errors = BUF_INIT;
     int code = config_source_open(&o->source, o->path, &errors);
@@ -260,7 +260,7 @@ static int serve(struct config *config, const struct config_source *source, stru
     return err_exit_daemon(code);
 }
 
-static int run(struct options *o)
+static int run(struct daemon_options *o)
 {
     static struct config config; /* too large for the stack */
     struct buf warnings = BUF_INIT;
@@ -300,14 +300,14 @@ static int run(struct options *o)
 int main(int argc, char **argv)
 {
     static char name[] = "raftd";
-    struct options o = {0};
+    struct daemon_options o = {0};
 
     stop_init();
     if (stdfd_ensure()) {
         return RD_EXIT_IO; /* there is no place for an error message */
     }
     modules_exclude();
-    config_set_id_places((struct config_id_places){store_node_id, tls_node_id, false});
+    config_set_id_places((struct config_id_readers){store_node_id, tls_node_id, false});
     if (argc > 0) {
         argv[0] = name; /* the prefix of getopt's messages */
     }

@@ -7,7 +7,7 @@
 #include "raftd/commands/requests.h"
 #include "raftd/internal.h"
 
-struct reload {
+struct config_reload {
     const struct config *old, *fresh;
     bool certs_changed; /* the content of the files in [tls] changed */
     bool file_changed[TLS_FILES];
@@ -16,7 +16,7 @@ struct reload {
 };
 
 struct changes { /* the options that differ, as SECTION.KEY */
-    const struct reload *reload;
+    const struct config_reload *reload;
     struct jw *json;  /* may be NULL */
     bool reloadable;  /* list the reloadable ones, or the others */
     struct buf words; /* the same list for the log */
@@ -46,7 +46,7 @@ static void change_cb(void *arg, const struct config_option_info *info)
 
 /* Lists the files whose content has changed under the same name. A file with a new name is already
  * listed as a changed option. */
-static void put_files(const struct reload *r, struct changes *taken)
+static void put_files(const struct config_reload *r, struct changes *taken)
 {
     const struct {
         const char *section, *key;
@@ -69,7 +69,7 @@ static void put_files(const struct reload *r, struct changes *taken)
 
 /* Appends the JSON answer of a reload, and logs which changes were applied and which need a
  * restart. It compares all options of the table, so none can be forgotten. */
-static void report_changes(const struct reload *r, struct buf *said)
+static void report_changes(const struct config_reload *r, struct buf *said)
 {
     struct jw json = jw_begin(said);
     struct changes taken = {.reload = r, .json = &json, .reloadable = true};
@@ -97,7 +97,7 @@ static void report_changes(const struct reload *r, struct buf *said)
 
 void raftd_reload_leaves(const struct server *s, struct config *fresh, struct buf *out)
 {
-    const struct reload r = {.tls_waits = raftd_certs_need_restart(s, fresh)};
+    const struct config_reload r = {.tls_waits = raftd_certs_need_restart(s, fresh)};
     struct changes left = {.reload = &r, .words = *out};
 
     raftd_own_name_keep(s, fresh);
@@ -133,7 +133,7 @@ static void take(struct server *s, struct config *fresh, bool tls_waits)
 static void reload(struct server *s, struct config *fresh, struct tls_context *certs,
                    struct raftd_access *access, struct buf *said)
 {
-    struct reload r = {
+    struct config_reload r = {
         .old = s->config, .fresh = fresh, .tls_waits = raftd_certs_need_restart(s, fresh)};
 
     for (enum tls_file file = TLS_CERT; certs && file <= TLS_CA; file++) {
@@ -162,7 +162,7 @@ void raftd_config_warn(struct buf *warnings)
     buf_done(warnings);
 }
 
-void raftd_reload_read(struct raftd_read *read)
+void raftd_reload_read(struct raftd_config_read *read)
 {
     const char *path = read->source->path;
 
@@ -176,7 +176,7 @@ void raftd_reload_read(struct raftd_read *read)
 
 /* Decides whether the reload can be applied. Returns 0 with the new certificates in `*certs`, or
  * -RD_ECONFIG with the errors in `said`. */
-static int validate_reload(struct server *s, struct raftd_read *read, struct buf *said,
+static int validate_reload(struct server *s, struct raftd_config_read *read, struct buf *said,
                  struct tls_context **certs)
 {
     const bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
@@ -193,7 +193,7 @@ static int validate_reload(struct server *s, struct raftd_read *read, struct buf
                : 0;
 }
 
-int raftd_reload(struct server *s, struct raftd_read *read, struct buf *said)
+int raftd_reload(struct server *s, struct raftd_config_read *read, struct buf *said)
 {
     struct tls_context *certs = NULL;
 

@@ -121,7 +121,7 @@ static void advance(struct store_committer *r, const struct store_batch *batch)
 
 void store_committer_submit(struct store_committer *r, const struct store_batch *batch)
 {
-    struct store_need need = {0};
+    struct store_space_need need = {0};
     bool is_direct = needs_its_base(r, batch);
 
     rd_assert(batch->seq != 0);

@@ -25,7 +25,7 @@ struct store_backlog { /* a tail, and what it occupies until its commit has comp
     uint64_t need;  /* bytes in LMDB. Trims do not lower it, because a replay has none */
 };
 
-enum store_way { STORE_NO_BATCH, STORE_BY_JOURNAL, STORE_DIRECT_WAITS, STORE_DIRECT };
+enum store_batch_route { STORE_NO_BATCH, STORE_BY_JOURNAL, STORE_DIRECT_WAITS, STORE_DIRECT };
 
 struct store_committer {
     struct store_writer writer;
@@ -35,7 +35,7 @@ struct store_committer {
     int event_fd, timer_fd;
     struct store_identity identity; /* of log/ */
     bool is_journal_intact;                  /* the journal file was intact when the store was opened */
-    struct store_shape shape;       /* includes the batch in flight */
+    struct store_log_shape shape;       /* includes the batch in flight */
     struct store_position next;     /* the journal position after the gathering tail */
     struct store_backlog gathering, writing;
     bool is_committing;
@@ -43,7 +43,7 @@ struct store_committer {
     mono_ms due;
     int failure; /* the error code of a failed commit, or 0 */
 
-    enum store_way way;
+    enum store_batch_route way;
     struct store_batch batch;
     uint64_t pages, need;           /* journal pages and LMDB bytes that the batch needs */
     struct store_presence presence; /* belongs to the thread that writes the batch in flight */

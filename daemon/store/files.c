@@ -101,7 +101,7 @@ static int read_identity(const struct store_env *env, MDB_txn *txn, bool *found,
 
 /* Reads the saved term and vote. A missing record counts as damage, because it is always written
  * together with the identity. */
-static int read_hard(const struct store_env *env, MDB_txn *txn, struct store_hard *out)
+static int read_hard(const struct store_env *env, MDB_txn *txn, struct store_hard_state *out)
 {
     MDB_val value;
     const char *why = "the record is missing";
@@ -165,7 +165,7 @@ static int read_journal(struct store_files *f, MDB_txn *txn, struct store_conten
     struct store_replay *r = &f->replay;
     int code = read_position(&f->log, txn, &r->position);
 
-    r->shape = (struct store_shape){c->hard, c->base.index, c->last};
+    r->shape = (struct store_log_shape){c->hard, c->base.index, c->last};
     code = code ? code : store_journal_read(&f->dir, &c->identity, r);
     if (code || c->identity.format != STORE_FORMAT_JOURNAL) {
         return code;
@@ -652,7 +652,7 @@ static bool is_only_prepared(const struct store_contents *c)
 
 /* Ignores errors and returns what was read before them, because a running raftd may be writing to
  * the journal, and state/ has only the identity. */
-struct store_glance store_files_glance(const struct store_dir *dir, const char *name)
+struct store_node_info store_files_glance(const struct store_dir *dir, const char *name)
 {
     struct store_files f = {.dir = *dir};
     struct store_contents c = {0};
@@ -660,7 +660,7 @@ struct store_glance store_files_glance(const struct store_dir *dir, const char *
     if (store_env_glance(dir->path, name, &f.log) == 0) {
         (void)in_transaction(&f, &f.log, NULL, &c, read_log);
     }
-    return (struct store_glance){.id = c.identity.id,
+    return (struct store_node_info){.id = c.identity.id,
                                  .is_used = has_raft_data(&c),
                                  .has_run = has_raft_data(&c) && !is_only_prepared(&c)};
 }

@@ -31,7 +31,7 @@ struct store_files {
 struct store_contents { /* what log/ and its journal contain, as found or created */
     bool fresh;         /* a new store, or one whose creation was completed now */
     struct store_identity identity;
-    struct store_hard hard;
+    struct store_hard_state hard;
     uint64_t incarnation;             /* counts the starts, this one included */
     char used_by[STORE_VERSION_SIZE]; /* the version of raftd that started before; "": unknown */
     struct raft_point base;           /* the caller has to release it */
@@ -53,14 +53,14 @@ int store_files_inspect(const char *data_dir, bool to_change, struct store_files
 /* Reads the identity of a data directory from log/, or from state/ if that fails. Changes
  * nothing. */
 int store_files_identity(const struct store_dir *dir, struct store_identity *out);
-struct store_glance {
+struct store_node_info {
     raft_id id;            /* 0: it cannot be read */
     bool is_used, has_run; /* as for store_node_id() and store_has_run() */
 };
 /* Reads the node id, and whether the store has been used, from the environment `name` without
  * locking it. Use it only in a child process that exits afterwards, because it frees nothing and
  * may crash (store_env_glance()). */
-struct store_glance store_files_glance(const struct store_dir *dir, const char *name);
+struct store_node_info store_files_glance(const struct store_dir *dir, const char *name);
 /* Returns the commit that writes the journal's batches to LMDB, after which the journal is not
  * needed. The commit may be empty, and borrows the tail. */
 struct store_commit store_files_replay(const struct store_files *files);

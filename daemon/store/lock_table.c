@@ -13,14 +13,14 @@
 #include "base/fd.h"
 #include "base/mem.h"
 
-struct map {
+struct mapped_range {
     void *start, *end;
 };
 
 /* Returns true if this line of /proc/self/maps is a writable, shared map of a lock.mdb with this
  * inode, and stores its range in `out`. The device is not compared, because on btrfs and overlayfs
  * it differs from that of stat(). */
-static bool is_table(const char *line, uintmax_t inode, struct map *out)
+static bool is_table(const char *line, uintmax_t inode, struct mapped_range *out)
 {
     char found[24], wanted[24];
 
@@ -29,7 +29,7 @@ static bool is_table(const char *line, uintmax_t inode, struct map *out)
            strcmp(found, wanted) == 0 && strstr(line, "/lock.mdb\n");
 }
 
-static int find_table(uintmax_t inode, struct map *out)
+static int find_table(uintmax_t inode, struct mapped_range *out)
 {
     FILE *maps = fopen("/proc/self/maps", "re");
     char *line = NULL;
@@ -49,7 +49,7 @@ static int find_table(uintmax_t inode, struct map *out)
 
 /* Replaces the file mapping by private memory with the same content. The address stays the same,
  * because LMDB has pointers into it. */
-static void replace(const struct map *table, size_t used)
+static void replace(const struct mapped_range *table, size_t used)
 {
     const size_t size = (size_t)((char *)table->end - (char *)table->start);
     struct buf content = BUF_INIT;
@@ -81,7 +81,7 @@ bool store_lock_table_is_shared(const char *path)
 int store_lock_table_detach(const char *path, size_t used)
 {
     struct buf name = BUF_INIT;
-    struct map table = {0};
+    struct mapped_range table = {0};
     struct stat file = {0};
 
     buf_printf(&name, "%s/lock.mdb", path);

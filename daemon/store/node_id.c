@@ -35,14 +35,14 @@ static bool become_owner(int dir_fd)
     if (fchdir(dir_fd) || !become_owner(dir_fd)) {
         _exit(1);
     }
-    const struct store_glance found =
+    const struct store_node_info found =
         store_files_glance(&(struct store_dir){here, dir_fd, -1}, name);
     _exit(write(to, &found, sizeof found) < 0);
 }
 
-static struct store_glance ask_child(int dir_fd, const char *name)
+static struct store_node_info ask_child(int dir_fd, const char *name)
 {
-    struct store_glance found = {0};
+    struct store_node_info found = {0};
     int ends[2];
 
     if (pipe2(ends, O_CLOEXEC)) {
@@ -61,12 +61,12 @@ static struct store_glance ask_child(int dir_fd, const char *name)
     return found;
 }
 
-static struct store_glance glance(const char *data_dir)
+static struct store_node_info glance(const char *data_dir)
 {
     /* A running raftd may reuse a page while it is read, so log/ gets a second try. */
     static const char *const names[] = {STORE_ENV_LOG, STORE_ENV_LOG, STORE_ENV_STATE};
     const struct store_dir dir = {NULL, open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};
-    struct store_glance found = {0};
+    struct store_node_info found = {0};
 
     for (size_t i = 0; dir.fd >= 0 && !found.id && i < sizeof names / sizeof *names; i++) {
         found = store_dir_has_data(&dir, names[i]) ? ask_child(dir.fd, names[i]) : found;
@@ -77,7 +77,7 @@ static struct store_glance glance(const char *data_dir)
 
 raft_id store_node_id(const char *data_dir, bool *is_used)
 {
-    const struct store_glance found = glance(data_dir);
+    const struct store_node_info found = glance(data_dir);
 
     *is_used = found.is_used;
     return found.id;
@@ -85,7 +85,7 @@ raft_id store_node_id(const char *data_dir, bool *is_used)
 
 bool store_has_run(const char *data_dir, raft_id id)
 {
-    const struct store_glance found = glance(data_dir);
+    const struct store_node_info found = glance(data_dir);
 
     return found.id == id && found.has_run;
 }

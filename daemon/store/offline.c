@@ -76,7 +76,7 @@ int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg
     if (rc != 0) {
         return store_fault_report("the log cannot be read", files->log.path, rc);
     }
-    const struct store_trust trust = {.base = &o->found.base,
+    const struct store_verify_basis trust = {.base = &o->found.base,
                                       .term_max = o->found.term,
                                       .tail = store_tail_batch(&files->replay.tail)};
     int code = store_rlog_verify(&reader, &trust, cb, arg);

@@ -63,7 +63,7 @@ int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg
 int store_offline_replace_log(struct store_offline *o, const struct store_checkpoint *state);
 void store_offline_close(struct store_offline *o);
 
-struct store_beginning { /* a new store that begins with data */
+struct store_initial_data { /* a new store that begins with data */
     raft_id id;
     struct uuid cluster;
     struct store_applied applied; /* the log begins after this position, in its term */
@@ -80,7 +80,7 @@ struct store_beginning { /* a new store that begins with data */
 /* Creates a data directory with a new store. `data_dir` has to be missing, empty, or left by an
  * interrupted call of this; otherwise -RD_ENOT_EMPTY. After an error everything is as it was
  * before. */
-int store_offline_make(const char *data_dir, const struct store_beginning *beginning);
+int store_offline_make(const char *data_dir, const struct store_initial_data *beginning);
 
 /* Deletes all data and leaves a new store of the same node. If a call was interrupted, the next
  * one completes it. `id` gets the node id. */
@@ -88,7 +88,7 @@ int store_offline_reset(const char *data_dir, raft_id *id);
 /* Returns true if a reset of this directory was interrupted. */
 bool store_offline_is_half_reset(const char *data_dir);
 
-enum store_holds {
+enum store_dir_content {
     STORE_HOLDS_NOTHING,    /* the directory is empty or missing */
     STORE_HOLDS_HALF_MADE,  /* store_offline_make() was interrupted */
     STORE_HOLDS_HALF_RESET, /* store_offline_reset() or store_offline_discard() was interrupted */
@@ -98,7 +98,7 @@ enum store_holds {
 
 /* Says what is in the directory, and changes nothing. A directory that cannot hold a store is an
  * error: it has other files, or is on a network file system. */
-int store_offline_peek(const char *data_dir, enum store_holds *out);
+int store_offline_peek(const char *data_dir, enum store_dir_content *out);
 
 /* Deletes the store and leaves an empty directory. If a call was interrupted, the next one
  * completes it. */

@@ -76,7 +76,7 @@ static int refuse_name(const struct store_dir *dir, const char *name)
 /* Writes the initial rows and then the log of a new store. The store is complete once the log is
  * written. Until then, UNFINISHED keeps raftd away from rows that do not match their `applied`
  * record. */
-static int write_all(const struct store_files *files, const struct store_beginning *b,
+static int write_all(const struct store_files *files, const struct store_initial_data *b,
                      const struct uuid *store)
 {
     struct store_checkpoint state = {.format = b->format, .applied = b->applied};
@@ -100,7 +100,7 @@ static int write_all(const struct store_files *files, const struct store_beginni
     return code;
 }
 
-static int fill(struct store_dir *dir, const struct store_beginning *b)
+static int fill(struct store_dir *dir, const struct store_initial_data *b)
 {
     struct store_files files;
     struct uuid store;
@@ -138,7 +138,7 @@ static void undo(const char *data_dir, bool was_there)
     }
 }
 
-int store_offline_make(const char *data_dir, const struct store_beginning *b)
+int store_offline_make(const char *data_dir, const struct store_initial_data *b)
 {
     struct store_dir dir;
     bool was_there = access(data_dir, F_OK) == 0;
@@ -259,7 +259,7 @@ static bool is_locked(const struct store_dir *dir)
     return locked;
 }
 
-static enum store_holds holds(const struct store_dir *dir)
+static enum store_dir_content holds(const struct store_dir *dir)
 {
     if (is_locked(dir)) {
         return STORE_HOLDS_USED_STORE;
@@ -275,7 +275,7 @@ static enum store_holds holds(const struct store_dir *dir)
                : STORE_HOLDS_NOTHING;
 }
 
-int store_offline_peek(const char *data_dir, enum store_holds *out)
+int store_offline_peek(const char *data_dir, enum store_dir_content *out)
 {
     struct store_dir dir = {mem_strdup(data_dir),
                             open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), -1};

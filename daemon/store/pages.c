@@ -51,7 +51,7 @@ enum {
     PAGES_AHEAD = 1 << 16, /* LMDB gives numbers to new pages before it writes them */
 };
 
-struct database { /* as in its record */
+struct lmdb_database { /* as in its record */
     uint32_t pad;
     uint16_t flags;
     uint16_t depth;
@@ -63,19 +63,19 @@ struct meta {
     uint64_t number;
     uint16_t flags;
     uint32_t magic, version;
-    struct database free, main;
+    struct lmdb_database free, main;
     uint64_t last; /* the last page in use */
     uint64_t txn;
 };
 
-struct level { /* a page of a tree while its nodes are checked */
+struct tree_level { /* a page of a tree while its nodes are checked */
     uint8_t *bytes;
     uint64_t number;
     unsigned count; /* of nodes */
     unsigned next;
 };
 
-struct node {
+struct lmdb_node {
     const uint8_t *key;
     size_t key_size;
     unsigned flags;
@@ -84,7 +84,7 @@ struct node {
     size_t value_size;
 };
 
-struct walk {
+struct page_walk {
     int fd;
     uint64_t file_size;
     uint32_t page_size;
@@ -94,17 +94,17 @@ struct walk {
     int error;                            /* errno if a page could not be read */
     int ended;                            /* the code of store_long_work_report() */
     uint64_t claimed;                     /* count of used and free pages so far */
-    struct database found[DATABASES_MAX]; /* databases in the main one */
+    struct lmdb_database found[DATABASES_MAX]; /* databases in the main one */
     unsigned found_count;
-    struct store_part *part; /* NULL: the whole file is checked */
+    struct store_partial_check *part; /* NULL: the whole file is checked */
     uint64_t bytes_read;     /* of the database being walked */
 
     /* The database being walked: */
-    const struct database *database;
+    const struct lmdb_database *database;
     bool is_main, is_free;
     bool is_partial, is_cut; /* only a part of the database is walked; that part has ended */
-    struct database counted;
-    struct level levels[LEVELS_MAX];
+    struct lmdb_database counted;
+    struct tree_level levels[LEVELS_MAX];
     uint8_t key[KEY_MAX]; /* the last key seen */
     size_t key_size;
     bool key_set;
@@ -135,9 +135,9 @@ static uint64_t u64_at(const uint8_t *p)
     return v;
 }
 
-static struct database database_at(const uint8_t *p)
+static struct lmdb_database database_at(const uint8_t *p)
 {
-    return (struct database){.pad = u32_at(p),
+    return (struct lmdb_database){.pad = u32_at(p),
                              .flags = u16_at(p + 4),
                              .depth = u16_at(p + 6),
                              .branch = u64_at(p + 8),
@@ -151,7 +151,7 @@ static struct database database_at(const uint8_t *p)
 
 /* Reads up to `size` bytes at `offset`, and at least `needed`. Returns NULL, or the reason for the
  * failure. */
-static const char *read_some(struct walk *w, uint64_t offset, uint8_t *out, size_t size,
+static const char *read_some(struct page_walk *w, uint64_t offset, uint8_t *out, size_t size,
                              size_t needed)
 {
     size_t done = 0;
@@ -176,7 +176,7 @@ static const char *read_some(struct walk *w, uint64_t offset, uint8_t *out, size
 
 /* Reads `size` bytes at `offset`. Returns NULL, or the reason for the failure. A partial check
  * reads whole aligned blocks, for O_DIRECT. */
-static const char *read_at(struct walk *w, uint64_t offset, uint8_t *out, size_t size)
+static const char *read_at(struct page_walk *w, uint64_t offset, uint8_t *out, size_t size)
 {
     if (!w->part) {
         return read_some(w, offset, out, size, size);
@@ -196,7 +196,7 @@ static const char *read_at(struct walk *w, uint64_t offset, uint8_t *out, size_t
 
 /* Records `count` pages from `first` as seen. Returns NULL, or a reason if a page is out of range
  * or was seen before. */
-static const char *claim(struct walk *w, uint64_t first, uint64_t count)
+static const char *claim(struct page_walk *w, uint64_t first, uint64_t count)
 {
     w->at = first;
     if (first < 2 || first > w->last || count > w->last - first + 1) {
@@ -232,7 +232,7 @@ static size_t node_size(const uint8_t *p, bool is_branch)
 
 /* Checks that all nodes are inside the page and fill it without gaps from `upper` to its end.
  * Returns NULL, or what is wrong. */
-static const char *check_layout(const struct walk *w, struct level *l, bool is_branch)
+static const char *check_layout(const struct page_walk *w, struct tree_level *l, bool is_branch)
 {
     size_t lower = u16_at(l->bytes + 12);
     size_t upper = u16_at(l->bytes + 14);
@@ -256,10 +256,10 @@ static const char *check_layout(const struct walk *w, struct level *l, bool is_b
     return used == w->page_size - upper ? NULL : "there are gaps between its nodes";
 }
 
-static struct node node_of(const struct level *l, unsigned i, bool is_branch)
+static struct lmdb_node node_of(const struct tree_level *l, unsigned i, bool is_branch)
 {
     const uint8_t *p = l->bytes + u16_at(l->bytes + HEADER_SIZE + i * sizeof(uint16_t));
-    struct node n = {.key = p + NODE_HEADER_SIZE, .key_size = u16_at(p + 6)};
+    struct lmdb_node n = {.key = p + NODE_HEADER_SIZE, .key_size = u16_at(p + 6)};
 
     if (is_branch) {
         n.child =
@@ -273,7 +273,7 @@ static struct node node_of(const struct level *l, unsigned i, bool is_branch)
 }
 
 /* Compares a key with the key of a node, in the database's order. The result is as for memcmp(). */
-static int compare(const struct walk *w, const uint8_t *key, size_t size, const struct node *n)
+static int compare(const struct page_walk *w, const uint8_t *key, size_t size, const struct lmdb_node *n)
 {
     if (w->database->flags & DATABASE_INTEGER_KEYS && n->key_size == sizeof(uint64_t)) {
         uint64_t a = u64_at(key);
@@ -285,7 +285,7 @@ static int compare(const struct walk *w, const uint8_t *key, size_t size, const 
 }
 
 /* Returns true if an earlier step of a partial check has already covered this node's key. */
-static bool is_passed(const struct walk *w, const struct node *n)
+static bool is_passed(const struct page_walk *w, const struct lmdb_node *n)
 {
     return w->is_partial && w->part->key_size &&
            compare(w, w->part->key, w->part->key_size, n) >= 0;
@@ -293,7 +293,7 @@ static bool is_passed(const struct walk *w, const struct node *n)
 
 /* Checks a key's size and that keys increase from left to right. A separator is above the keys on
  * its left, and not above those on its right. Returns NULL, or what is wrong. */
-static const char *check_key(struct walk *w, const struct node *n, bool is_separator)
+static const char *check_key(struct page_walk *w, const struct lmdb_node *n, bool is_separator)
 {
     if (n->key_size == 0 || n->key_size > KEY_MAX ||
         ((w->database->flags & DATABASE_INTEGER_KEYS) && n->key_size != sizeof(uint64_t))) {
@@ -316,7 +316,7 @@ static const char *check_key(struct walk *w, const struct node *n, bool is_separ
 
 /* Checks the header of a large value that begins at page `first`, and records its pages as used.
  * Returns NULL, or what is wrong. */
-static const char *take_overflow(struct walk *w, uint64_t first, size_t value_size)
+static const char *take_overflow(struct page_walk *w, uint64_t first, size_t value_size)
 {
     uint8_t header[HEADER_SIZE];
     uint64_t needed = (HEADER_SIZE - 1 + value_size) / w->page_size + 1;
@@ -342,7 +342,7 @@ static const char *take_overflow(struct walk *w, uint64_t first, size_t value_si
 
 /* Checks a record of the free list, which has a count and then page numbers in descending order,
  * and records those pages as seen. Returns NULL, or what is wrong. */
-static const char *take_free(struct walk *w, const uint8_t *value, size_t size)
+static const char *take_free(struct page_walk *w, const uint8_t *value, size_t size)
 {
     uint64_t at = w->at;
     bool has_count = size >= sizeof(uint64_t) && size % sizeof(uint64_t) == 0;
@@ -367,9 +367,9 @@ static const char *take_free(struct walk *w, const uint8_t *value, size_t size)
 
 /* Passes a record to the callback of a partial check, and ends the part once enough bytes have been
  * read. Returns the callback's result. */
-static const char *take_record(struct walk *w, const struct node *n, const uint8_t *value)
+static const char *take_record(struct page_walk *w, const struct lmdb_node *n, const uint8_t *value)
 {
-    struct store_part *part = w->part;
+    struct store_partial_check *part = w->part;
     const char *why = (w->is_main ? part->named : part->record)(
         part->arg, cursor_over(n->key, n->key_size), cursor_over(value, n->value_size));
 
@@ -381,14 +381,14 @@ static const char *take_record(struct walk *w, const struct node *n, const uint8
     return why;
 }
 
-static const char *take_value(struct walk *w, const struct node *n, const uint8_t *value)
+static const char *take_value(struct page_walk *w, const struct lmdb_node *n, const uint8_t *value)
 {
     return w->is_free ? take_free(w, value, n->value_size)
            : w->part  ? take_record(w, n, value)
                       : NULL;
 }
 
-static const char *take_big_value(struct walk *w, const struct node *n, uint64_t first)
+static const char *take_big_value(struct page_walk *w, const struct lmdb_node *n, uint64_t first)
 {
     const size_t size = n->value_size;
     uint64_t offset = first * w->page_size + HEADER_SIZE;
@@ -406,7 +406,7 @@ static const char *take_big_value(struct walk *w, const struct node *n, uint64_t
     return why;
 }
 
-static const char *take_database(struct walk *w, const struct node *n)
+static const char *take_database(struct page_walk *w, const struct lmdb_node *n)
 {
     if (!w->is_main || n->value_size != DATABASE_SIZE) {
         return "there is a database in the wrong place";
@@ -423,7 +423,7 @@ static const char *take_database(struct walk *w, const struct node *n)
     return take_value(w, n, n->value);
 }
 
-static const char *take_leaf(struct walk *w, const struct node *n)
+static const char *take_leaf(struct page_walk *w, const struct lmdb_node *n)
 {
     uint64_t at = w->at;
     const char *why = check_key(w, n, false);
@@ -458,16 +458,16 @@ static const char *take_leaf(struct walk *w, const struct node *n)
 
 /* ---- Trees ---- */
 
-static const char *go_on(struct walk *w)
+static const char *go_on(struct page_walk *w)
 {
     w->ended =
         store_long_work_report("verifying the pages of the data", "pages", w->claimed, w->last - 1);
     return w->ended ? "the check was stopped" : NULL;
 }
 
-static const char *enter(struct walk *w, unsigned depth, uint64_t number)
+static const char *enter(struct page_walk *w, unsigned depth, uint64_t number)
 {
-    struct level *l = &w->levels[depth];
+    struct tree_level *l = &w->levels[depth];
     bool is_branch = depth + 1U < w->database->depth;
     const char *why = claim(w, number, 1);
 
@@ -497,22 +497,22 @@ static const char *enter(struct walk *w, unsigned depth, uint64_t number)
 
 /* Returns true if an earlier step of a partial check has covered the whole subtree below the
  * current node of this branch page. */
-static bool is_child_passed(const struct walk *w, const struct level *l)
+static bool is_child_passed(const struct page_walk *w, const struct tree_level *l)
 {
     if (l->next + 1 == l->count) {
         return false;
     }
-    const struct node next = node_of(l, l->next + 1, true);
+    const struct lmdb_node next = node_of(l, l->next + 1, true);
     return is_passed(w, &next);
 }
 
-static const char *walk_pages(struct walk *w)
+static const char *walk_pages(struct page_walk *w)
 {
     unsigned depth = 0;
     const char *why = enter(w, 0, w->database->root);
 
     while (!why && !w->is_cut) {
-        struct level *l = &w->levels[depth];
+        struct tree_level *l = &w->levels[depth];
         bool is_branch = depth + 1U < w->database->depth;
         w->at = l->number;
         if (l->next == l->count) {
@@ -522,7 +522,7 @@ static const char *walk_pages(struct walk *w)
             depth--;
             continue;
         }
-        struct node n = node_of(l, l->next, is_branch);
+        struct lmdb_node n = node_of(l, l->next, is_branch);
         if (!is_branch) {
             why = take_leaf(w, &n);
         } else {
@@ -536,10 +536,10 @@ static const char *walk_pages(struct walk *w)
     return why;
 }
 
-static const char *check_counts(const struct walk *w)
+static const char *check_counts(const struct page_walk *w)
 {
-    const struct database *said = w->database;
-    const struct database *counted = &w->counted;
+    const struct lmdb_database *said = w->database;
+    const struct lmdb_database *counted = &w->counted;
 
     return said->branch == counted->branch && said->leaf == counted->leaf &&
                    said->overflow == counted->overflow && said->entries == counted->entries
@@ -547,7 +547,7 @@ static const char *check_counts(const struct walk *w)
                : "the pages or entries of a database do not match the counts in its record";
 }
 
-static const char *walk_database(struct walk *w, const struct database *database, bool is_main,
+static const char *walk_database(struct page_walk *w, const struct lmdb_database *database, bool is_main,
                                  bool is_free)
 {
     const char *why = NULL;
@@ -559,7 +559,7 @@ static const char *walk_database(struct walk *w, const struct database *database
     w->is_cut = false;
     w->bytes_read = 0;
     const bool is_from_first = !w->is_partial || !w->part->key_size;
-    w->counted = (struct database){0};
+    w->counted = (struct lmdb_database){0};
     w->key_set = false;
     if (database->root == NO_PAGE ? database->depth != 0
                                   : database->depth < 1 || database->depth > LEVELS_MAX) {
@@ -583,7 +583,7 @@ static const char *walk_database(struct walk *w, const struct database *database
     return why || w->is_cut || !is_from_first ? why : check_counts(w);
 }
 
-static const char *walk_all(struct walk *w, const struct meta *m)
+static const char *walk_all(struct page_walk *w, const struct meta *m)
 {
     const char *why = walk_database(w, &m->main, true, false);
 
@@ -596,9 +596,9 @@ static const char *walk_all(struct walk *w, const struct meta *m)
 /* Returns the last key of the free list, or 0 if there is none or it is unreadable. That key is a
  * transaction number, because each transaction lists the pages that it replaced under its own
  * number. */
-static uint64_t last_freed(struct walk *w, const struct database *database)
+static uint64_t last_freed(struct page_walk *w, const struct lmdb_database *database)
 {
-    struct level *l = &w->levels[0];
+    struct tree_level *l = &w->levels[0];
     uint64_t number = database->root;
 
     if (!l->bytes) {
@@ -611,7 +611,7 @@ static uint64_t last_freed(struct walk *w, const struct database *database)
             check_layout(w, l, is_branch) || l->count == 0) {
             return 0;
         }
-        struct node n = node_of(l, l->count - 1, is_branch);
+        struct lmdb_node n = node_of(l, l->count - 1, is_branch);
         if (!is_branch) {
             return n.key_size == sizeof(uint64_t) ? u64_at(n.key) : 0;
         }
@@ -622,7 +622,7 @@ static uint64_t last_freed(struct walk *w, const struct database *database)
 
 /* ---- Meta pages ---- */
 
-static const char *read_meta(struct walk *w, uint64_t number, struct meta *out)
+static const char *read_meta(struct page_walk *w, uint64_t number, struct meta *out)
 {
     uint8_t bytes[META_SIZE];
 
@@ -667,14 +667,14 @@ static bool follow_each_other(const struct meta *newer, const struct meta *older
 /* Returns true if the free list of a meta page matches the page's transaction number. The older
  * page may be two ahead, because LMDB restores only the number if it cannot write the meta page of
  * a commit. */
-static bool is_of_its_number(struct walk *w, const struct meta *m, bool is_older)
+static bool is_of_its_number(struct page_walk *w, const struct meta *m, bool is_older)
 {
     uint64_t freed = last_freed(w, &m->free);
 
     return freed == 0 || freed == m->txn || (is_older && freed == m->txn + 2);
 }
 
-static const char *pick_meta(struct walk *w, struct meta *out)
+static const char *pick_meta(struct page_walk *w, struct meta *out)
 {
     struct meta metas[2];
     const char *why = read_meta(w, 0, &metas[0]);
@@ -701,7 +701,7 @@ static const char *pick_meta(struct walk *w, struct meta *out)
 
 uint64_t store_pages_last_commit(int fd)
 {
-    struct walk w = {.fd = fd};
+    struct page_walk w = {.fd = fd};
     struct meta metas[2];
 
     if (read_meta(&w, 0, &metas[0]) || read_meta(&w, 1, &metas[1])) {
@@ -711,7 +711,7 @@ uint64_t store_pages_last_commit(int fd)
     return follow_each_other(&metas[newer], &metas[!newer]) ? metas[newer].txn : 0;
 }
 
-static const char *check(struct walk *w, uint64_t file_size)
+static const char *check(struct page_walk *w, uint64_t file_size)
 {
     struct meta m;
 
@@ -736,9 +736,9 @@ static const char *check(struct walk *w, uint64_t file_size)
 
 /* ---- The file ---- */
 
-const char *store_pages_check_part(int fd, struct store_part *part)
+const char *store_pages_check_part(int fd, struct store_partial_check *part)
 {
-    struct walk w = {.fd = fd, .part = part};
+    struct page_walk w = {.fd = fd, .part = part};
     struct stat st;
 
     w.error = fstat(fd, &st) == 0 ? 0 : errno;
@@ -758,7 +758,7 @@ static int check_file(int fd, const char *file)
     if (st.st_size == 0) {
         return 0; /* a crash came before the first write */
     }
-    struct walk *w = mem_zalloc(sizeof *w);
+    struct page_walk *w = mem_zalloc(sizeof *w);
     w->fd = fd;
     const char *why = check(w, (uint64_t)st.st_size);
     uint64_t page = w->at;

@@ -41,7 +41,7 @@ static inline uint8_t *store_direct_align(uint8_t *memory)
 /* Checks one record. Returns NULL, or why the record is damaged. */
 typedef const char *store_record_check(void *arg, struct cursor key, struct cursor value);
 
-struct store_part {  /* one step in the check of a file that is checked piece by piece */
+struct store_partial_check {  /* one step in the check of a file that is checked piece by piece */
     uint64_t bytes;  /* how much of its database to read at once */
     uint64_t commit; /* the id of a read transaction, which has to stay open during the check */
     /* called for each named record, and for each record of the part */
@@ -57,6 +57,6 @@ struct store_part {  /* one step in the check of a file that is checked piece by
 
 /* Checks the meta pages, the named records, the list of free pages, and the next part of the
  * database. `fd` may have O_DIRECT. Logs nothing. Returns NULL, or why the check has ended. */
-const char *store_pages_check_part(int fd, struct store_part *part);
+const char *store_pages_check_part(int fd, struct store_partial_check *part);
 
 #endif

@@ -131,7 +131,7 @@ bool store_record_same_identity(const struct store_identity *a, const struct sto
     return a->id == b->id && a->created_ms == b->created_ms && uuid_equal(&a->store, &b->store);
 }
 
-void store_record_put_hard(const struct store_hard *hard, uint8_t out[STORE_HARD_SIZE])
+void store_record_put_hard(const struct store_hard_state *hard, uint8_t out[STORE_HARD_SIZE])
 {
     uint8_t *p = put_u32(out + 4, hard->vote);
 
@@ -141,9 +141,9 @@ void store_record_put_hard(const struct store_hard *hard, uint8_t out[STORE_HARD
     seal(STORE_NAME_HARD, out, STORE_HARD_SIZE);
 }
 
-const char *store_record_get_hard(const void *data, size_t size, struct store_hard *out)
+const char *store_record_get_hard(const void *data, size_t size, struct store_hard_state *out)
 {
-    struct store_hard found;
+    struct store_hard_state found;
     struct cursor c;
     const char *why = unseal(STORE_NAME_HARD, data, size, &c);
 

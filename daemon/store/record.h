@@ -61,7 +61,7 @@ struct store_identity { /* the same in log/ and state/, except for the format */
     struct uuid store;
 };
 
-struct store_hard {
+struct store_hard_state {
     struct uuid cluster;
     raft_term term;
     raft_id vote;
@@ -92,8 +92,8 @@ uint32_t store_record_format(const void *data, size_t size);
 bool store_record_reads(uint32_t format); /* true if this raftd can read the format */
 bool store_record_same_identity(const struct store_identity *a, const struct store_identity *b);
 
-void store_record_put_hard(const struct store_hard *hard, uint8_t out[STORE_HARD_SIZE]);
-const char *store_record_get_hard(const void *data, size_t size, struct store_hard *out);
+void store_record_put_hard(const struct store_hard_state *hard, uint8_t out[STORE_HARD_SIZE]);
+const char *store_record_get_hard(const void *data, size_t size, struct store_hard_state *out);
 
 void store_record_put_boot(uint64_t incarnation, uint8_t out[STORE_BOOT_SIZE]);
 const char *store_record_get_boot(const void *data, size_t size, uint64_t *incarnation);

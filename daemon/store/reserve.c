@@ -40,7 +40,7 @@ uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64
     return end >= enough ? 0 : target;
 }
 
-void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_need *need)
+void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_space_need *need)
 {
     uint64_t bytes = key_and_value + OVERHEAD;
 
@@ -76,19 +76,19 @@ uint64_t store_file_system_bytes(const char *path)
     return has_size(path, &fs) ? (uint64_t)fs.f_frsize * fs.f_blocks : UINT64_MAX;
 }
 
-struct measures {
+struct map_usage {
     uint64_t used;  /* where the pages end that LMDB has ever used */
     uint64_t limit; /* of the map */
 };
 
-static struct measures measure(const struct store_reserve *r)
+static struct map_usage measure(const struct store_reserve *r)
 {
     MDB_envinfo info = {0};
 
     if (mdb_env_info(r->env->mdb, &info) != 0) {
-        return (struct measures){0, 0};
+        return (struct map_usage){0, 0};
     }
-    return (struct measures){((uint64_t)info.me_last_pgno + 1) * r->env->page, info.me_mapsize};
+    return (struct map_usage){((uint64_t)info.me_last_pgno + 1) * r->env->page, info.me_mapsize};
 }
 
 /* Allocates the data file's blocks up to the offset `to`. Returns 0 or -errno. It starts at offset
@@ -135,12 +135,12 @@ int store_reserve_unshare(const struct store_reserve *r)
 /* Returns the reserved bytes that must remain for the time in which the disk is low: a quarter of
  * the step, because only a commit detects that state. Returns 0 if the reservation covers the whole
  * map, since it then cannot become low. */
-static uint64_t kept_bytes(const struct store_reserve *r, const struct measures *m)
+static uint64_t kept_bytes(const struct store_reserve *r, const struct map_usage *m)
 {
     return r->end >= m->limit ? 0 : r->step / 4;
 }
 
-static void publish(struct store_reserve *r, const struct measures *m, bool low, bool *news)
+static void publish(struct store_reserve *r, const struct map_usage *m, bool low, bool *news)
 {
     *news = *news || low != atomic_load(&r->low);
     atomic_store(&r->ahead, beyond(r->end, m->used));
@@ -175,9 +175,9 @@ static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
 
 /* Returns the environment's used size and limit. The first call also examines the file system.
  * Where blocks cannot be allocated ahead, each call measures the free space again. */
-static struct measures begin(struct store_reserve *r)
+static struct map_usage begin(struct store_reserve *r)
 {
-    struct measures m = measure(r);
+    struct map_usage m = measure(r);
 
     if (r->step == 0) {
         r->step = store_reserve_step(store_file_system_bytes(r->env->path));
@@ -193,7 +193,7 @@ static struct measures begin(struct store_reserve *r)
 
 uint32_t store_reserve_keep(struct store_reserve *r, bool *news)
 {
-    struct measures m = begin(r);
+    struct map_usage m = begin(r);
     bool low = atomic_load(&r->low);
     uint64_t target = store_reserve_target(m.used, r->end, r->step, m.limit, low);
     low = target != 0 && !extend(r, m.used, target);
@@ -240,15 +240,15 @@ static uint64_t reusable_bytes(const struct store_reserve *r)
 
 /* Returns the file offset up to which a commit may write. It is capped at the map size, because a
  * full map is a different error. */
-static uint64_t end_needed(const struct measures *m, const struct store_need *need,
+static uint64_t end_needed(const struct map_usage *m, const struct store_space_need *need,
                            uint64_t reusable)
 {
     return min_u64(m->used + need->bytes + beyond(need->pages_bytes, reusable), m->limit);
 }
 
-bool store_reserve_covers(struct store_reserve *r, const struct store_need *need, bool *news)
+bool store_reserve_covers(struct store_reserve *r, const struct store_space_need *need, bool *news)
 {
-    struct measures m = begin(r);
+    struct map_usage m = begin(r);
 
     if (r->end >= end_needed(&m, need, 0)) {
         return true;
@@ -264,7 +264,7 @@ bool store_reserve_covers(struct store_reserve *r, const struct store_need *need
 
 uint64_t store_reserve_available(const struct store_reserve *r)
 {
-    const struct measures m = measure(r);
+    const struct map_usage m = measure(r);
 
     return beyond(min_u64(r->end, m.limit), m.used + kept_bytes(r, &m));
 }

@@ -50,13 +50,13 @@ int store_reserve_unshare(const struct store_reserve *r);
  * milliseconds until it has to be called again, or 0 for after the next commit. Sets `news` if
  * `low` has changed. */
 uint32_t store_reserve_keep(struct store_reserve *r, bool *news);
-struct store_need {       /* the most space that a commit takes */
+struct store_space_need {       /* the most space that a commit takes */
     uint64_t bytes;       /* at the end of the file: large records need adjacent pages */
     uint64_t pages_bytes; /* in single pages, which may be reused ones */
 };
 /* Returns true if the reservation has space for a commit that takes `need`. Tries to reserve more
  * if necessary. */
-bool store_reserve_covers(struct store_reserve *r, const struct store_need *need, bool *news);
+bool store_reserve_covers(struct store_reserve *r, const struct store_space_need *need, bool *news);
 /* Returns the bytes available for entries that are acknowledged before their LMDB commit: space
  * that is both reserved and within the map. */
 uint64_t store_reserve_available(const struct store_reserve *r);
@@ -75,7 +75,7 @@ uint64_t store_reserve_step(uint64_t file_system_bytes);
  * `low`. LMDB writes nothing beyond `limit`. */
 uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64_t limit, bool low);
 /* Adds the space for a record of this size to `need`. Large records have pages of their own. */
-void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_need *need);
+void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_space_need *need);
 
 enum { STORE_RESERVE_COMMIT_PAGES = 16 }; /* pages that a commit writes besides its records */
 

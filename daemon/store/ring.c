@@ -47,7 +47,7 @@ uint64_t store_ring_pages(const struct store_batch *batch)
 /* Appends the encoded content of a batch to `out`, which must already have space for it. */
 static void put_content(const struct store_batch *batch, struct buf *out)
 {
-    const struct store_hard hard = store_batch_hard(batch);
+    const struct store_hard_state hard = store_batch_hard(batch);
 
     buf_put_u32(out, batch->hard_set ? HAS_HARD : 0);
     if (batch->hard_set) {
@@ -177,7 +177,7 @@ static const char *merge(struct store_replay *r, const struct store_batch *part)
 static const char *take_hard(struct store_replay *r, struct cursor *c)
 {
     struct store_batch part = {0};
-    struct store_hard hard = {0};
+    struct store_hard_state hard = {0};
     const char *why =
         store_record_get_hard(cursor_bytes(c, STORE_HARD_SIZE), STORE_HARD_SIZE, &hard);
 

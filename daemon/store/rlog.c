@@ -237,15 +237,15 @@ static int report_bad_entry(const struct store_reader *r, raft_index index, cons
     return -RD_ECORRUPT;
 }
 
-struct store_walk store_walk_after(const struct raft_point *base, raft_term term_max)
+struct store_log_walk store_walk_after(const struct raft_point *base, raft_term term_max)
 {
-    return (struct store_walk){
+    return (struct store_log_walk){
         .next = base->index + 1, .term = base->term, .chain = base->chain, .term_max = term_max};
 }
 
 /* Checks the index, term and chain value of `entry` against the previous entry, and advances.
  * Returns NULL, or why it is not the next entry of this log. */
-static const char *walk_on(struct store_walk *w, const struct raft_entry *entry)
+static const char *walk_on(struct store_log_walk *w, const struct raft_entry *entry)
 {
     if (entry->index != w->next) {
         return "the entry is missing";
@@ -266,7 +266,7 @@ static const char *walk_on(struct store_walk *w, const struct raft_entry *entry)
     return NULL;
 }
 
-const char *store_walk_take(struct store_walk *w, raft_index index, struct cursor record,
+const char *store_walk_take(struct store_log_walk *w, raft_index index, struct cursor record,
                             struct raft_entry *out)
 {
     struct store_entry_view view;
@@ -300,7 +300,7 @@ void store_rlog_report_drop(const char *path, const struct store_bad_entry *bad)
                 LOG_U64("first", bad->applied + 1), LOG_STR("do", "check the disk"));
 }
 
-static int bad_entry(const struct store_reader *r, const struct store_trust *trust,
+static int bad_entry(const struct store_reader *r, const struct store_verify_basis *trust,
                      raft_index index, const char *why)
 {
     if (!store_rlog_can_drop(trust->applied, index)) {
@@ -311,7 +311,7 @@ static int bad_entry(const struct store_reader *r, const struct store_trust *tru
     return 1;
 }
 
-static int verify_all(struct store_reader *r, const struct store_trust *trust, struct store_walk *w,
+static int verify_all(struct store_reader *r, const struct store_verify_basis *trust, struct store_log_walk *w,
                       store_entry_cb *cb, void *arg)
 {
     MDB_val key;
@@ -348,10 +348,10 @@ static int verify_all(struct store_reader *r, const struct store_trust *trust, s
                : store_fault_report_running("the log cannot be read", r->env->path, rc);
 }
 
-int store_rlog_verify(struct store_reader *r, const struct store_trust *trust, store_entry_cb *cb,
+int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *trust, store_entry_cb *cb,
                       void *arg)
 {
-    struct store_walk walk = store_walk_after(trust->base, trust->term_max);
+    struct store_log_walk walk = store_walk_after(trust->base, trust->term_max);
     int rc = store_reader_begin(r);
 
     if (rc != 0) {

@@ -37,7 +37,7 @@ void store_reader_end(struct store_reader *r);
 
 /* ---- The rules for damaged entries, which the start and the scrub share. Any thread ---- */
 
-struct store_walk { /* verifies consecutive entries */
+struct store_log_walk { /* verifies consecutive entries */
     raft_index next;
     raft_term term;   /* of the entry before */
     uint64_t chain;   /* of the entry before */
@@ -45,11 +45,11 @@ struct store_walk { /* verifies consecutive entries */
     raft_term term_max;
 };
 
-struct store_walk store_walk_after(const struct raft_point *base, raft_term term_max);
+struct store_log_walk store_walk_after(const struct raft_point *base, raft_term term_max);
 /* Verifies that the record with the key `index` is the next entry of the log, decodes it into `out`
  * and advances. Returns NULL, and the caller gets a reference to the entry's data; or returns what
  * is wrong. */
-const char *store_walk_take(struct store_walk *w, raft_index index, struct cursor record,
+const char *store_walk_take(struct store_log_walk *w, raft_index index, struct cursor record,
                             struct raft_entry *out);
 
 /* Returns true if the state on disk, which is as of `applied`, contains the entry `index`. A
@@ -58,7 +58,7 @@ const char *store_walk_take(struct store_walk *w, raft_index index, struct curso
 bool store_rlog_can_drop(const struct raft_point *applied, raft_index index);
 void store_rlog_report_drop(const char *path, const struct store_bad_entry *bad);
 
-struct store_trust { /* what a log is verified against */
+struct store_verify_basis { /* what a log is verified against */
     const struct raft_point *base;
     raft_term term_max; /* the saved term: no entry may have a later one */
     /* Damage up to this point is harmless, because the state on disk has it. NULL: none. */
@@ -69,7 +69,7 @@ struct store_trust { /* what a log is verified against */
 /* Verifies the whole log and passes each entry to `cb`, for store_verify(). Returns 0, a negative
  * code, or 1 if an entry up to trust->applied is damaged. store_rlog_load() reads entries from LMDB
  * for store_load(). */
-int store_rlog_verify(struct store_reader *r, const struct store_trust *trust, store_entry_cb *cb,
+int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *trust, store_entry_cb *cb,
                       void *arg);
 uint32_t store_rlog_load(struct store_reader *r, raft_index first, uint32_t count_max,
                          uint64_t bytes_max, struct raft_entry *out);

@@ -16,7 +16,7 @@
 struct store_tally { /* the rows that a scrub has counted so far */
     const struct store_auditor *auditor;
     void *audit;
-    const struct store_part *part; /* has the name of the last row counted */
+    const struct store_partial_check *part; /* has the name of the last row counted */
     bool is_void;                  /* the rows have changed in a way that invalidates the count */
 };
 

@@ -132,7 +132,7 @@ static int write_in_turn(struct store_rows *r, const struct store_checkpoint *ch
 /* Returns the most disk space that a checkpoint needs: its rows, and copies of the pages that they
  * change (at worst one page per row, or all pages). A snapshot copies no pages, because it drops
  * them. */
-static struct store_need need_of_checkpoint(const struct store_rows *r,
+static struct store_space_need need_of_checkpoint(const struct store_rows *r,
                                             const struct store_checkpoint *checkpoint)
 {
     const uint32_t page = r->env->page;
@@ -145,7 +145,7 @@ static struct store_need need_of_checkpoint(const struct store_rows *r,
                                ? store_env_used(r->env, r->staged ? r->staged : r->dbi)
                                : bytes;
     /* The list of free pages has eight bytes for each page. */
-    struct store_need need = {.bytes =
+    struct store_space_need need = {.bytes =
                                   (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + freed / page * 8,
                               .pages_bytes = copied};
 
@@ -169,7 +169,7 @@ static int run(void *arg, const void *job)
 {
     struct store_rows *r = arg;
     const struct store_checkpoint *checkpoint = job;
-    const struct store_need need = need_of_checkpoint(r, checkpoint);
+    const struct store_space_need need = need_of_checkpoint(r, checkpoint);
     bool news = false;
 
     if (!store_reserve_covers(&r->reserve, &need, &news)) {

@@ -65,7 +65,7 @@ static const char *check_named(void *scrub, struct cursor name, struct cursor va
  * unknown. */
 static void resume_walk(struct store_scrub *s, raft_index after)
 {
-    s->walk = (struct store_walk){.next = after + 1, .lacks_chain = true, .term_max = UINT64_MAX};
+    s->walk = (struct store_log_walk){.next = after + 1, .lacks_chain = true, .term_max = UINT64_MAX};
 }
 
 /* Verifies one log record, and remembers it if it is damaged. The step continues, because the state
@@ -187,7 +187,7 @@ static bool evaluate_part(struct store_scrub *s, const char *why, struct store_f
  * alone, because the entries of the previous step may have been replaced since. */
 static bool step_in_log(struct store_scrub *s, struct store_finding *out)
 {
-    const struct store_part before = s->part;
+    const struct store_partial_check before = s->part;
     raft_index passed = 0;
 
     memcpy(&passed, before.key, before.key_size);
@@ -234,7 +234,7 @@ static void end_count(struct store_scrub *s)
 static void begin_count(struct store_scrub *s)
 {
     end_count(s);
-    s->part = (struct store_part){
+    s->part = (struct store_partial_check){
         .bytes = STEP_BYTES, .named = check_named, .record = count_row, .arg = s};
     s->tally = (struct store_tally){s->auditor, s->auditor->open(), &s->part, false};
     s->rows->tally = &s->tally;
@@ -281,7 +281,7 @@ static bool step_in_journal(struct store_scrub *s, struct store_finding *out)
 {
     const int fd = open_direct(s, s->journal_fd);
 
-    s->part = (struct store_part){.is_last = true, .error = fd < 0 ? -fd : read_to_end(fd)};
+    s->part = (struct store_partial_check){.is_last = true, .error = fd < 0 ? -fd : read_to_end(fd)};
     if (fd >= 0) {
         fd_close(fd);
     }

@@ -1,11 +1,11 @@
 #include "store/shape.h"
 
-struct store_hard store_batch_hard(const struct store_batch *batch)
+struct store_hard_state store_batch_hard(const struct store_batch *batch)
 {
-    return (struct store_hard){batch->cluster, batch->term, batch->vote, batch->loyal_ms};
+    return (struct store_hard_state){batch->cluster, batch->term, batch->vote, batch->loyal_ms};
 }
 
-void store_batch_set_hard(struct store_batch *batch, struct store_hard hard)
+void store_batch_set_hard(struct store_batch *batch, struct store_hard_state hard)
 {
     batch->hard_set = true;
     batch->cluster = hard.cluster;
@@ -14,7 +14,7 @@ void store_batch_set_hard(struct store_batch *batch, struct store_hard hard)
     batch->loyal_ms = hard.loyal_ms;
 }
 
-static const char *check_hard(const struct store_hard *saved, const struct store_hard *next)
+static const char *check_hard(const struct store_hard_state *saved, const struct store_hard_state *next)
 {
     if (next->term < saved->term) {
         return "a batch lowers the term";
@@ -23,7 +23,7 @@ static const char *check_hard(const struct store_hard *saved, const struct store
     return keeps_vote ? NULL : "a batch changes the vote within a term";
 }
 
-static const char *check_entries(const struct store_shape *shape, const struct store_batch *batch)
+static const char *check_entries(const struct store_log_shape *shape, const struct store_batch *batch)
 {
     if ((batch->first == 0) != (batch->entries_count == 0)) {
         return "a batch has a first index without entries, or entries without one";
@@ -42,9 +42,9 @@ static const char *check_entries(const struct store_shape *shape, const struct s
     return NULL;
 }
 
-const char *store_shape_advance(struct store_shape *shape, const struct store_batch *batch)
+const char *store_shape_advance(struct store_log_shape *shape, const struct store_batch *batch)
 {
-    struct store_shape next = *shape;
+    struct store_log_shape next = *shape;
 
     if (batch->hard_set) {
         next.hard = store_batch_hard(batch);

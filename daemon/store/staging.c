@@ -9,12 +9,12 @@
  * and marks that record with this flag. */
 enum { DATABASE_SIZE = 48, NODE_DATABASE = 0x02 };
 
-struct database {
+struct database_record {
     char name[16];
     uint8_t record[DATABASE_SIZE];
 };
 
-static int get_database(const struct store_env *env, MDB_txn *txn, struct database *d)
+static int get_database(const struct store_env *env, MDB_txn *txn, struct database_record *d)
 {
     MDB_val value;
     const int rc = store_env_get(env, txn, d->name, &value);
@@ -37,7 +37,7 @@ static int put_database(MDB_cursor *named, char *name, uint8_t record[DATABASE_S
  * valid, because each transaction reads the record of a database when it first uses it. */
 int store_staging_swap(const struct store_env *env, MDB_txn *txn)
 {
-    struct database rows = {.name = STORE_NAME_ROWS}, staged = {.name = STORE_NAME_STAGED};
+    struct database_record rows = {.name = STORE_NAME_ROWS}, staged = {.name = STORE_NAME_STAGED};
     MDB_cursor *named;
     int rc = get_database(env, txn, &rows);
 

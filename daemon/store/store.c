@@ -169,7 +169,7 @@ int store_verify(struct store *s, const struct raft_point *applied, store_entry_
                  struct store_info *info)
 {
     bool needless = applied->index > s->base.index && applied->term <= s->committer.shape.hard.term;
-    const struct store_trust trust = {.base = &s->base,
+    const struct store_verify_basis trust = {.base = &s->base,
                                       .term_max = s->committer.shape.hard.term,
                                       .applied = needless ? applied : NULL};
     int code = store_rlog_verify(&s->reader, &trust, cb, arg);

@@ -46,7 +46,7 @@ struct store_info { /* what store_open() found or created */
     char used_by[STORE_VERSION_SIZE]; /* the version of raftd that started before; "": unknown */
 };
 
-struct store_step {   /* progress of long work: reading and verifying a directory */
+struct store_progress {   /* progress of long work: reading and verifying a directory */
     const char *what; /* "verifying the log" */
     const char *unit; /* "entries" */
     uint64_t done, total;
@@ -55,7 +55,7 @@ struct store_step {   /* progress of long work: reading and verifying a director
  * before store_open(). `cb` is called thousands of times a second, and returns 0 or a negative
  * code. A negative code stops the work at once, and the function that did the work returns it
  * without logging. */
-typedef int store_progress_cb(void *arg, const struct store_step *step);
+typedef int store_progress_cb(void *arg, const struct store_progress *step);
 void store_set_progress(store_progress_cb *cb, void *arg);
 
 /* Opens, locks and identifies the directory. A missing or empty directory becomes a new store

@@ -11,7 +11,7 @@
 struct store_tail { /* all zeros: empty */
     bool has_changes;
     bool hard_set;
-    struct store_hard hard;
+    struct store_hard_state hard;
     struct raft_point base; /* index 0: no trim */
     raft_index first; /* entries that are stored elsewhere are outdated from here on; 0: none */
     struct raft_entry *entries;

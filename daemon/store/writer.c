@@ -12,7 +12,7 @@
 static int put_batch(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
                      const struct store_batch *batch)
 {
-    const struct store_hard hard = store_batch_hard(batch);
+    const struct store_hard_state hard = store_batch_hard(batch);
     uint8_t record[STORE_HARD_SIZE];
     int rc = batch->first != 0 || batch->base ? store_rlog_write(env, txn, dbi, batch) : 0;
 
@@ -50,17 +50,17 @@ static int write_commit(const struct store_env *env, MDB_dbi dbi, const struct s
 }
 
 void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
-                       struct store_need *need)
+                       struct store_space_need *need)
 {
     for (uint32_t i = 0; i < batch->entries_count; i++) {
         store_reserve_record(store_record_entry_size(&batch->entries[i]), w->env->page, need);
     }
 }
 
-static struct store_need need_of_commit(const struct store_writer *w,
+static struct store_space_need need_of_commit(const struct store_writer *w,
                                         const struct store_commit *commit)
 {
-    struct store_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * w->env->page};
+    struct store_space_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * w->env->page};
 
     store_writer_need(w, &commit->tail, &need);
     store_writer_need(w, &commit->batch, &need);
@@ -71,7 +71,7 @@ static struct store_need need_of_commit(const struct store_writer *w,
  * the thread is stopped first. To the loop thread, this is like a hung disk. A term and a vote need
  * no new space, because they replace earlier ones. */
 static bool wait_for_space(struct store_writer *w, const struct store_commit *commit,
-                           const struct store_need *need)
+                           const struct store_space_need *need)
 {
     bool news = false;
 
@@ -89,7 +89,7 @@ static int run(void *arg, const void *job)
 {
     struct store_writer *w = arg;
     const struct store_commit *commit = job;
-    const struct store_need need = need_of_commit(w, commit);
+    const struct store_space_need need = need_of_commit(w, commit);
 
     w->needs_reserve = true;
     if (!wait_for_space(w, commit, &need)) {

@@ -55,7 +55,7 @@ void store_writer_submit(struct store_writer *w, const struct store_commit *comm
 
 /* Adds the disk space for the batch's entries to `need`. */
 void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
-                       struct store_need *need);
+                       struct store_space_need *need);
 /* Returns the reserved bytes available for new entries (store_reserve_available()), as of the last
  * result or later. */
 uint64_t store_writer_available(const struct store_writer *w);

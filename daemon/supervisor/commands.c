@@ -75,7 +75,7 @@ static int without_usage(int code, struct ctl_error *e)
 
 /* Validates --name, and fills `out` with the name and a hash of the command. The name is copied,
  * because exec-keeper overwrites its command line. */
-static int describe_exec(const struct invocation *inv, struct exec_facts *out, struct ctl_error *e)
+static int describe_exec(const struct invocation *inv, struct exec_identity *out, struct ctl_error *e)
 {
     const char *name = inv->text[OPT_APPLICATION];
 
@@ -152,11 +152,11 @@ int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resourc
 
 /* ---- lock ---- */
 
-struct holding {                  /* all state of the command `lock` */
+struct lock_command {                  /* all state of the command `lock` */
     struct invocation given, inv; /* the options without the lock file, and with it */
     struct ctl ctl;
     struct loop_plan plan;
-    struct reload reload;
+    struct lock_reload reload;
     struct service service;
     struct check ready, standby, check;
     struct addresses addresses;
@@ -217,7 +217,7 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
 /* Fills `out` with a hash and a text that describe the lock's addresses, units and --attach, so
  * that raftd can compare hosts. The hash ignores order, interfaces and prefix lengths. The text
  * keeps the order. */
-static void describe_setup(struct holding *h, struct candidate_facts *out)
+static void describe_setup(struct lock_command *h, struct candidate_facts *out)
 {
     out->setup = 0;
     for (uint32_t i = 0; i < h->addresses.count; i++) {
@@ -240,7 +240,7 @@ static void describe_setup(struct holding *h, struct candidate_facts *out)
     out->parts = h->parts.size ? buf_str(&h->parts) + 1 : NULL;
 }
 
-static int open_checks(struct holding *h, struct ctl_error *e)
+static int open_checks(struct lock_command *h, struct ctl_error *e)
 {
     int code = check_open(&h->ready, CHECKER_OF_READINESS, &h->inv, e);
 
@@ -248,13 +248,13 @@ static int open_checks(struct holding *h, struct ctl_error *e)
     return without_usage(code ? code : check_open(&h->check, CHECKER_OF_HOLDER, &h->inv, e), e);
 }
 
-static struct loop_plan plan_of_lock(const struct holding *h)
+static struct loop_plan plan_of_lock(const struct lock_command *h)
 {
     return plan_of(&h->ctl, &h->inv, &claim_of_lock,
                    options_number(&h->inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
 }
 
-static int open_resources(struct holding *h, struct ctl_error *e)
+static int open_resources(struct lock_command *h, struct ctl_error *e)
 {
     const struct invocation *inv = &h->inv;
     const struct loop_plan *plan = &h->plan;
@@ -279,7 +279,7 @@ static struct resource *resource_of(struct check *c, const struct loop_plan *pla
 }
 
 /* Adds the lock's resources to the plan, in the start order of docs/design/supervisor.md. */
-static void add_resources(struct holding *h, struct loop_plan *plan)
+static void add_resources(struct lock_command *h, struct loop_plan *plan)
 {
     const struct invocation *inv = &h->inv;
 
@@ -311,7 +311,7 @@ static uint64_t check_age_ms_of(const struct invocation *inv)
  * keeps its blob. */
 static void tune(void *holding)
 {
-    struct holding *h = holding;
+    struct lock_command *h = holding;
     const struct invocation *inv = &h->inv;
     const bool is_service = inv->set[OPT_LOCK_FILE] || h->service.dir;
     struct candidate_facts *facts = &h->plan.candidate;
@@ -337,7 +337,7 @@ static void tune(void *holding)
     h->plan.settings.stays = is_service && !inv->rest[0];
 }
 
-static int contend(struct holding *h, struct ctl_error *e)
+static int contend(struct lock_command *h, struct ctl_error *e)
 {
     h->ctl.socket = h->inv.set[OPT_SOCKET] ? h->inv.text[OPT_SOCKET] : h->ctl.socket;
     h->plan.service = &h->service;
@@ -350,7 +350,7 @@ static int contend(struct holding *h, struct ctl_error *e)
     return h->plan.reload ? reload_finish(&h->reload, code, e) : code;
 }
 
-static int hold(struct holding *h, struct ctl_error *e)
+static int hold(struct lock_command *h, struct ctl_error *e)
 {
     const struct invocation *inv = &h->inv;
     struct loop_plan *plan = &h->plan;
@@ -375,7 +375,7 @@ static bool has_long_socket(const struct invocation *inv)
            strlen(inv->text[OPT_SOCKET]) >= sizeof((struct sockaddr_un){0}).sun_path;
 }
 
-static int read_options(struct holding *h, struct ctl_error *e)
+static int read_options(struct lock_command *h, struct ctl_error *e)
 {
     struct invocation *inv = &h->inv;
 
@@ -391,7 +391,7 @@ static int read_options(struct holding *h, struct ctl_error *e)
     return check_options(inv, e);
 }
 
-static void find_warnings(struct holding *h, bool is_for_systemd)
+static void find_warnings(struct lock_command *h, bool is_for_systemd)
 {
     struct invocation *inv = &h->inv;
 
@@ -409,7 +409,7 @@ static void find_warnings(struct holding *h, bool is_for_systemd)
  * reader_try_fn of reader.h. */
 static const struct invocation *try_file(void *holding, bool is_asked, struct ctl_error *e)
 {
-    struct holding *h = holding;
+    struct lock_command *h = holding;
     const struct invocation running = h->inv;
 
     if (read_options(h, e) || open_checks(h, e)) {
@@ -436,7 +436,7 @@ static const struct invocation *try_file(void *holding, bool is_asked, struct ct
 
 /* Runs the loop outside the queue, because the lock file has an error. Only the socket is taken
  * from the file. */
-static int stay_outside(struct holding *h, struct ctl_error *e)
+static int stay_outside(struct lock_command *h, struct ctl_error *e)
 {
     const char *socket = has_long_socket(&h->inv) ? NULL : h->inv.text[OPT_SOCKET];
 
@@ -452,7 +452,7 @@ static int stay_outside(struct holding *h, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-static int clean_up(struct holding *h, struct ctl_error *e)
+static int clean_up(struct lock_command *h, struct ctl_error *e)
 {
     if (!h->service.dir) {
         return ctl_fail(e, -RD_EUSAGE, "--clean-up is only for ExecStopPost= of raftd-lock@%s",
@@ -471,7 +471,7 @@ static int clean_up(struct holding *h, struct ctl_error *e)
     return code;
 }
 
-static int try_out(struct holding *h, struct ctl_error *e)
+static int try_out(struct lock_command *h, struct ctl_error *e)
 {
     const int code = hold(h, e);
 
@@ -503,7 +503,7 @@ static int run_alone(struct ctl *ctl, const struct invocation *inv, struct ctl_e
 
 int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *e)
 {
-    static struct holding h; /* too large for the stack; owns the copied strings */
+    static struct lock_command h; /* too large for the stack; owns the copied strings */
     struct invocation *inv = &h.inv;
 
     if (given->set[OPT_RELOAD] || given->set[OPT_FREE_UNITS]) {

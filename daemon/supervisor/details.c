@@ -48,7 +48,7 @@ const char exec_details[] =
     "warning and looks for it again when this node leads.\n\n" ABOUT_SIGNALS ABOUT_CHECKS
     "\n\n" ABOUT_STATUSES;
 
-const struct term exec_statuses[] = {
+const struct help_term exec_statuses[] = {
     {"75", "Leadership was moved or lost, or --check failed. " HOST_TROUBLE},
     {"124", "--wait-timeout passed while another node leads."},
     {"125", "--wait-timeout passed, and no node is known to lead. " OWN_FAILURE},
@@ -78,7 +78,7 @@ const char follow_details[] =
     "output of hooks goes to standard output, too.\n\nWith --lock, RAFTD_STATE is one of these:";
 
 #define STATE(symbol, word, meaning) {word, meaning},
-const struct term follow_states[] = {
+const struct help_term follow_states[] = {
     HOLDER_STATES(STATE){"unreachable", "raftd has stopped, or does not answer"}, {0}};
 #undef STATE
 
@@ -117,7 +117,7 @@ const char lock_details[] =
     "instead of exiting with 75. `systemctl reload` applies a changed file.\n\n" ABOUT_SIGNALS
     "raftctl(1) has more, under RUNNING UNDER A LOCK and SERVICES UNDER A LOCK.\n\n" ABOUT_STATUSES;
 
-const struct term lock_statuses[] = {
+const struct help_term lock_statuses[] = {
     {"75", "The lock was lost or moved, or --check failed. " HOST_TROUBLE},
     {"124", "--wait-timeout passed while another client holds the lock."},
     {"125", "--wait-timeout passed, and raftd has named no other holder. " OWN_FAILURE},
@@ -162,7 +162,7 @@ const char once_details[] =
     "If CMD exits with 0, the run lasts until the processes that are left in its session have "
     "ended. Detached processes are then stopped.\n\n" ABOUT_STATUSES;
 
-const struct term once_statuses[] = {
+const struct help_term once_statuses[] = {
     {"0", "Another call has the run of this period, so CMD was not started."},
     {"7", "Without CMD: no run of NAME is recorded."},
     {"75", "The lock was lost, which stops CMD. The run counts as a failure."},

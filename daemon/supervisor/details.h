@@ -5,6 +5,6 @@
 #include "client/command.h"
 
 extern const char exec_details[], follow_details[], lock_details[], once_details[];
-extern const struct term exec_statuses[], follow_states[], lock_statuses[], once_statuses[];
+extern const struct help_term exec_statuses[], follow_states[], lock_statuses[], once_statuses[];
 
 #endif

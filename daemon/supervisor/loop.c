@@ -196,7 +196,7 @@ static void turn_resources(struct loop *l)
 static void apply_reload(struct loop *l)
 {
     const struct loop_plan *next = l->callers;
-    const struct new_settings settings = {.grace_ms = next->settings.grace_ms,
+    const struct reloaded_settings settings = {.grace_ms = next->settings.grace_ms,
                                           .planned_grace_ms = next->settings.planned_grace_ms,
                                           .check_age_ms = next->settings.check_age_ms,
                                           .follows_leader = next->settings.follows_leader,
@@ -384,7 +384,7 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
     notifier_open(&l->notifier);
 }
 
-static int result_of(const struct outcome *o, struct ctl_error *e)
+static int result_of(const struct supervisor_outcome *o, struct ctl_error *e)
 {
     if (!o->code) {
         return o->status;

@@ -15,11 +15,11 @@ struct loop_plan { /* all pointers are borrowed */
         *resources[SUPERVISOR_RESOURCES_MAX]; /* the loop adds the notifier and the program */
     bool is_job;                              /* as in struct spawn */
     struct candidate_facts candidate;
-    struct exec_facts exec;
+    struct exec_identity exec;
     struct service *service; /* may be NULL */
     /* may be NULL. A reload changes the lock's facts and the times of `settings` */
-    struct reload *reload;
-    struct answer left; /* `lease` and `revision` of a killed raftctl to clean up after; or zeros */
+    struct lock_reload *reload;
+    struct query_answer left; /* `lease` and `revision` of a killed raftctl to clean up after; or zeros */
 };
 
 void loop_plan_add(struct loop_plan *plan, struct resource *r); /* NULL is ignored */

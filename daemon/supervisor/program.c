@@ -371,7 +371,7 @@ void program_forget(struct program *p, struct resource_context *c)
 
 void program_close(const struct program *p, struct resource_context *c)
 {
-    const struct outcome *o = &c->supervisor->outcome;
+    const struct supervisor_outcome *o = &c->supervisor->outcome;
 
     guard_end(&c->stand_in);
     if (c->job.gone) {

@@ -1,4 +1,4 @@
-/* reader.c - a message from the subprocess is a struct reading, followed for each value by its
+/* reader.c - a message from the subprocess is a struct reader_result, followed for each value by its
  * option_id, its text and a zero byte. */
 #include "supervisor/reader.h"
 
@@ -41,7 +41,7 @@ void reader_put_why(const struct ctl_error *e, char *why)
 
 /* ---- In the subprocess ---- */
 
-static void report(const struct reading *r, const struct invocation *inv)
+static void report(const struct reader_result *r, const struct invocation *inv)
 {
     struct buf message = BUF_INIT;
 
@@ -58,7 +58,7 @@ static void report(const struct reading *r, const struct invocation *inv)
     buf_done(&message);
 }
 
-static void try_file(const struct reader_task *t, struct reading *r)
+static void try_file(const struct reader_task *t, struct reader_result *r)
 {
     static struct ctl_error e; /* too large for the stack */
     const pid_t pid = fork();
@@ -89,13 +89,13 @@ static void try_file(const struct reader_task *t, struct reading *r)
 void reader_run(void *task)
 {
     const struct reader_task *t = task;
-    struct reading r = {0};
+    struct reader_result r = {0};
 
     spawn_rename(t->how, "exec-file");
     for (uint64_t last = 0;; last = r.stamp) {
         struct pollfd asked = {.fd = SUBPROCESS_SOCKET, .events = POLLIN};
 
-        r = (struct reading){0};
+        r = (struct reader_result){0};
         if (poll(&asked, 1, POLL_MS) > 0 &&
             recv(SUBPROCESS_SOCKET, &r.number, sizeof r.number, 0) <= 0) {
             return;
@@ -117,7 +117,7 @@ void reader_ask(const struct subprocess *a, uint64_t number)
     (void)kill(a->pid, SIGCONT);
 }
 
-int reader_next(const struct subprocess *a, struct reading *out, struct invocation *inv,
+int reader_next(const struct subprocess *a, struct reader_result *out, struct invocation *inv,
                 struct buf *memory)
 {
     static struct ctl_error ignored; /* the values were checked */

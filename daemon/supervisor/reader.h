@@ -22,7 +22,7 @@ struct reader_task { /* all borrowed. The strings must not point into the comman
     bool tries_always; /* validate the file each second, and not only on request */
 };
 
-struct reading {
+struct reader_result {
     uint64_t stamp;
     uint64_t number;                    /* identifies the request; 0 if there was none */
     bool has_options;                   /* if false and `why` is empty, only the hash is new */
@@ -39,7 +39,7 @@ void reader_run(void *task); /* for subprocess_start() */
 void reader_ask(const struct subprocess *a, uint64_t number);
 /* Receives the next result from the subprocess that reads the lock file, and returns as
  * subprocess_next() does. `inv` gets only the file's keys, whose strings point into `memory`. */
-int reader_next(const struct subprocess *a, struct reading *out, struct invocation *inv,
+int reader_next(const struct subprocess *a, struct reader_result *out, struct invocation *inv,
                 struct buf *memory);
 
 #endif

@@ -7,7 +7,7 @@
 
 enum record_request { RECORD_IDLE, RECORD_BEGINS, RECORD_ENDS };
 
-struct record {
+struct run_recorder {
     struct resource resource;
     struct ctl ctl;    /* with a connection of its own */
     struct blob *name; /* the name of the job; borrowed */
@@ -21,10 +21,10 @@ struct record {
     bool is_stopped;
 };
 
-void record_init(struct record *r, const struct ctl *ctl, const struct invocation *inv,
+void record_init(struct run_recorder *r, const struct ctl *ctl, const struct invocation *inv,
                  struct blob *name);
 
 /* Returns a request to raftd about this run of the job, which raftd has to answer by `deadline`. */
-struct admin_request record_request(const struct record *r, const char *command, mono_ms deadline);
+struct admin_request record_request(const struct run_recorder *r, const char *command, mono_ms deadline);
 
 #endif

@@ -42,7 +42,7 @@ uint32_t reload_list_changes(const struct invocation *a, const struct invocation
 
 /* ---- The start ---- */
 
-void reload_remember_start(struct reload *r)
+void reload_remember_start(struct lock_reload *r)
 {
     size_t count = 0;
 
@@ -58,14 +58,14 @@ void reload_remember_start(struct reload *r)
  * holder has left, as each start of raftctl would. */
 static struct fitness refuse(struct resource *resource, struct resource_context *c)
 {
-    const struct reload *r = resource->self;
+    const struct lock_reload *r = resource->self;
 
     (void)c;
     (void)gate_kill(r->service->dir);
     return (struct fitness){FITNESS_UNFIT, r->mistake, "the file of the lock has a mistake"};
 }
 
-void reload_open(struct reload *r, struct service *service, struct invocation *inv,
+void reload_open(struct lock_reload *r, struct service *service, struct invocation *inv,
                  const struct reload_owner *owner)
 {
     static const struct resource_kind never_fit = {.evaluate_fitness = refuse};
@@ -81,7 +81,7 @@ void reload_open(struct reload *r, struct service *service, struct invocation *i
 
 /* Returns true if the previous start has just failed with the same error. That is recorded in a
  * file in the runtime directory. If the file cannot be written, each start fails. */
-bool reload_has_failed_before(struct reload *r, const struct ctl_error *e)
+bool reload_has_failed_before(struct lock_reload *r, const struct ctl_error *e)
 {
     const uint64_t now = mono_now_ms(), hash = hash64(0, e->message, strlen(e->message));
     struct buf old = BUF_INIT, note = BUF_INIT;
@@ -102,7 +102,7 @@ bool reload_has_failed_before(struct reload *r, const struct ctl_error *e)
     return is_repeated;
 }
 
-void reload_listen(struct reload *r)
+void reload_listen(struct lock_reload *r)
 {
     const int code = reload_socket_listen(r->service->dir);
 
@@ -116,7 +116,7 @@ void reload_listen(struct reload *r)
 
 /* ---- A reload ---- */
 
-static void dismiss(struct reload *r)
+static void dismiss(struct lock_reload *r)
 {
     fd_close(r->answered);
     r->answered = -1;
@@ -124,7 +124,7 @@ static void dismiss(struct reload *r)
 
 /* Logs the result of a reload, sends it to the client, and frees `text`. Returns false if the
  * client has just given up. */
-static bool answer(struct reload *r, enum reload_answer result, struct buf *text)
+static bool answer(struct lock_reload *r, enum reload_answer result, struct buf *text)
 {
     ctl_warn("lock", "%s", buf_str(text));
     const bool is_heard = r->client < 0 || reload_socket_answer(r->client, result, buf_str(text));
@@ -139,7 +139,7 @@ static bool answer(struct reload *r, enum reload_answer result, struct buf *text
 
 /* Abandons a reload whose client has given up, because that client has already reported a failure
  * to its user. */
-static enum reload_action drop(struct reload *r)
+static enum reload_action drop(struct lock_reload *r)
 {
     (void)snprintf(r->service->remark, sizeof r->service->remark,
                    "the last reload is dropped, because its command has given up: reload again");
@@ -147,7 +147,7 @@ static enum reload_action drop(struct reload *r)
     return RELOAD_NOTHING;
 }
 
-static void fail(struct reload *r, const struct reading *news, const struct invocation *next,
+static void fail(struct lock_reload *r, const struct reader_result *news, const struct invocation *next,
                  bool is_outside)
 {
     struct buf text = BUF_INIT, names = BUF_INIT;
@@ -183,7 +183,7 @@ static void take_live_keys(struct invocation *inv, struct invocation *next)
     }
 }
 
-static enum reload_action apply(struct reload *r, const struct reading *news,
+static enum reload_action apply(struct lock_reload *r, const struct reader_result *news,
                                struct invocation *next, struct buf *texts)
 {
     struct buf text = BUF_INIT, names = BUF_INIT;
@@ -208,7 +208,7 @@ static enum reload_action apply(struct reload *r, const struct reading *news,
     return has_changes ? RELOAD_APPLY : RELOAD_NOTHING;
 }
 
-static enum reload_action leave(struct reload *r, const struct reading *news)
+static enum reload_action leave(struct lock_reload *r, const struct reader_result *news)
 {
     struct buf text = BUF_INIT;
 
@@ -224,8 +224,8 @@ static enum reload_action leave(struct reload *r, const struct reading *news)
     return RELOAD_LEAVE;
 }
 
-static enum reload_action take_reading(struct reload *r, const struct resource_context *c,
-                                      const struct reading *news, struct invocation *next,
+static enum reload_action take_reading(struct lock_reload *r, const struct resource_context *c,
+                                      const struct reader_result *news, struct invocation *next,
                                       struct buf *texts)
 {
     const bool is_asked = r->client >= 0 && news->number == r->number;
@@ -259,7 +259,7 @@ static enum reload_action take_reading(struct reload *r, const struct resource_c
 
 /* ---- Each turn ---- */
 
-static void start_reader(struct reload *r, const struct resource_context *c)
+static void start_reader(struct lock_reload *r, const struct resource_context *c)
 {
     struct reader_task task = {.how = &c->how,
                                .path = r->path,
@@ -275,7 +275,7 @@ static void start_reader(struct reload *r, const struct resource_context *c)
 
 /* Accepts the next reload client, one at a time, and asks the reader for the file. If a client has
  * left, it has reported a failure, so its reload is dropped. */
-static void accept_client(struct reload *r)
+static void accept_client(struct lock_reload *r)
 {
     if (r->client >= 0 && poll(&(struct pollfd){.fd = r->client}, 1, 0) > 0) {
         (void)close(r->client);
@@ -290,7 +290,7 @@ static void accept_client(struct reload *r)
     }
 }
 
-mono_ms reload_poll(const struct reload *r, struct pollfd *p)
+mono_ms reload_poll(const struct lock_reload *r, struct pollfd *p)
 {
     const bool has_client = r->client >= 0;
 
@@ -303,12 +303,12 @@ mono_ms reload_poll(const struct reload *r, struct pollfd *p)
     return r->reader.pid ? UINT64_MAX : r->reader_at;
 }
 
-enum reload_action reload_turn(struct reload *r, const struct resource_context *c)
+enum reload_action reload_turn(struct lock_reload *r, const struct resource_context *c)
 {
     static struct invocation next; /* too large for the stack */
     enum reload_action action = RELOAD_NOTHING;
     struct buf texts = BUF_INIT;
-    struct reading news;
+    struct reader_result news;
 
     if (r->starts_again) {
         return action;
@@ -335,7 +335,7 @@ enum reload_action reload_turn(struct reload *r, const struct resource_context *
 /* Executes raftctl again if a reload has asked for that, and otherwise returns `code`. First it
  * closes the subprocesses' sockets, which ends them. A signal that has come meanwhile ends
  * raftctl. */
-int reload_finish(struct reload *r, int code, struct ctl_error *e)
+int reload_finish(struct lock_reload *r, int code, struct ctl_error *e)
 {
     const mono_ms until = ctl_deadline(END_MS);
     char *const *argv = r->inv->rest; /* the NULL at the end of the command line */

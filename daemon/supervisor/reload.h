@@ -19,7 +19,7 @@ struct reload_owner {
     void *arg;
 };
 
-struct reload {              /* starts as all zeros */
+struct lock_reload {              /* starts as all zeros */
     struct service *service; /* NULL before reload_open() */
     struct invocation *inv;  /* the options in use */
     struct reload_owner owner;
@@ -47,23 +47,23 @@ enum reload_action {
     RELOAD_LEAVE, /* the loop has to end. Only in PHASE_OUTSIDE */
 };
 
-void reload_remember_start(struct reload *r); /* call before changing the environment */
+void reload_remember_start(struct lock_reload *r); /* call before changing the environment */
 /* Initializes the handling of reloads. Call it before the lock file is read, so that no change of
  * the file is missed. */
-void reload_open(struct reload *r, struct service *service, struct invocation *inv,
+void reload_open(struct lock_reload *r, struct service *service, struct invocation *inv,
                  const struct reload_owner *owner);
 /* Records that the start has failed with `e`. Returns false for a first failure: raftctl has to
  * exit, so that `systemctl start` fails. Returns true if systemd has just repeated that start:
  * raftctl then has to run with `refusal` as its only resource. */
-bool reload_has_failed_before(struct reload *r, const struct ctl_error *e);
-void reload_listen(struct reload *r);
+bool reload_has_failed_before(struct lock_reload *r, const struct ctl_error *e);
+void reload_listen(struct lock_reload *r);
 
-mono_ms reload_poll(const struct reload *r,
+mono_ms reload_poll(const struct lock_reload *r,
                     struct pollfd *p); /* fills RELOAD_FDS entries; returns the next due time */
-enum reload_action reload_turn(struct reload *r, const struct resource_context *c);
+enum reload_action reload_turn(struct lock_reload *r, const struct resource_context *c);
 /* Executes raftctl again if a reload has asked for that. Otherwise returns `code`, the result of
  * the loop. */
-int reload_finish(struct reload *r, int code, struct ctl_error *e);
+int reload_finish(struct lock_reload *r, int code, struct ctl_error *e);
 
 /* Returns the number of keys of this kind that differ between `a` and `b`, and appends their names
  * to `names` unless it is NULL. */

@@ -30,7 +30,7 @@ static const char long_options[] =
 
 enum { DEPTH_MAX = 16 }; /* maximum nesting of wrappers and shells */
 
-struct scan {
+struct command_scan {
     bool is_service;  /* the command is meant to keep running */
     bool may_kill;    /* raftctl may signal the processes of other users */
     bool has_systemd; /* systemd moves a login session to a control group of its own */
@@ -39,7 +39,7 @@ struct scan {
     struct buf refusal; /* the first reason to refuse the command */
 };
 
-struct words { /* one command */
+struct command_argv { /* one command */
     char *const *argv;
     bool is_main; /* the program itself, and not a preparation or cleanup in a shell line */
 };
@@ -100,7 +100,7 @@ static bool is_assignment(const char *word)
     return word[strcspn(word, "=/ ")] == '=';
 }
 
-static void refuse(struct scan *s, const char *program, const char *verb, const char *reason,
+static void refuse(struct command_scan *s, const char *program, const char *verb, const char *reason,
                    const char *remedy)
 {
     if (!s->refusal.size) {
@@ -112,7 +112,7 @@ static void refuse(struct scan *s, const char *program, const char *verb, const 
 
 /* ---- Clients of a daemon ---- */
 
-static const struct client {
+static const struct daemon_client {
     const char *names, *letters; /* as for skip_options() */
     const char *starts;          /* the verbs that start a service */
     const char *runs;            /* the verbs that run any command, which a job may do */
@@ -130,7 +130,7 @@ static const struct client {
 
 /* Returns true if a job starts a service that it has stopped earlier, which is only a restart.
  * Records each service that is stopped. */
-static bool is_restart(struct scan *s, const char *verb, const char *service)
+static bool is_restart(struct command_scan *s, const char *verb, const char *service)
 {
     if (service && is_in("stop", verb)) {
         buf_printf(&s->stopped, " %s", service);
@@ -140,7 +140,7 @@ static bool is_restart(struct scan *s, const char *verb, const char *service)
 
 /* Checks a client of a daemon, such as systemctl or docker, and refuses it if it starts work
  * outside raftctl. Returns true if the command is a request that ends at once. */
-static bool scan_client(struct scan *s, struct words c, const struct client *client)
+static bool scan_client(struct command_scan *s, struct command_argv c, const struct daemon_client *client)
 {
     char *const *word = c.argv + 1;
     const char *last = NULL;
@@ -176,7 +176,7 @@ static bool scan_client(struct scan *s, struct words c, const struct client *cli
 
 /* Refuses a service that runs a remote command through ssh. A tunnel is accepted, because it ends
  * with the ssh process. */
-static void scan_ssh(struct scan *s, struct words c)
+static void scan_ssh(struct command_scan *s, struct command_argv c)
 {
     static const char letters[] = "BDEFIJLOQRSWbceilmopw";
     char *const *host = skip_options(c.argv + 1, letters);
@@ -195,7 +195,7 @@ static void scan_ssh(struct scan *s, struct words c)
 /* ---- Shell lines ---- */
 
 /* NOLINTBEGIN(misc-no-recursion): DEPTH_MAX limits it */
-static bool scan_command(struct scan *s, struct words c);
+static bool scan_command(struct command_scan *s, struct command_argv c);
 
 /* Fills `argv` with the program and its arguments. Returns false at a here-document, after which
  * the text is data. */
@@ -231,7 +231,7 @@ static bool does_work(char *const *argv)
 
 /* Scans each command of a shell line, and returns true if all are requests that end at once. The
  * line's main command is the only one that does any work, or the one after `exec`. */
-static bool scan_line(struct scan *s, const char *line, bool is_main)
+static bool scan_line(struct command_scan *s, const char *line, bool is_main)
 {
     struct script_step step;
     char *argv[SCRIPT_WORDS_MAX + 1];
@@ -248,13 +248,13 @@ static bool scan_line(struct scan *s, const char *line, bool is_main)
         is_code = read_arguments(&step, argv);
         if (does_work(argv)) {
             is_request &= scan_command(
-                s, (struct words){argv, is_main && (working == 1 || is_in("exec", argv[0]))});
+                s, (struct command_argv){argv, is_main && (working == 1 || is_in("exec", argv[0]))});
         }
     }
     return is_request && working > 0;
 }
 
-static bool scan_shell(struct scan *s, struct words c)
+static bool scan_shell(struct command_scan *s, struct command_argv c)
 {
     char *const *line = skip_options(c.argv + 1, "oO");
 
@@ -295,7 +295,7 @@ static bool leaves_group(char *const *argv, char *const *command)
            (is_in("systemd-run", name) && find_option(argv, command, "", "--scope"));
 }
 
-static bool scan_wrapper(struct scan *s, struct words c, const struct wrapper *wrapper)
+static bool scan_wrapper(struct command_scan *s, struct command_argv c, const struct wrapper *wrapper)
 {
     const char *name = name_of(*c.argv);
     char *const *command = skip_options(c.argv + 1, wrapper->letters);
@@ -313,7 +313,7 @@ static bool scan_wrapper(struct scan *s, struct words c, const struct wrapper *w
         return true;
     }
     const bool is_request =
-        line ? scan_line(s, line, c.is_main) : scan_command(s, (struct words){command, c.is_main});
+        line ? scan_line(s, line, c.is_main) : scan_command(s, (struct command_argv){command, c.is_main});
     if (is_request || !c.is_main) {
         return is_request;
     }
@@ -333,7 +333,7 @@ static bool scan_wrapper(struct scan *s, struct words c, const struct wrapper *w
 
 /* ---- Any command ---- */
 
-static bool scan_program(struct scan *s, struct words c)
+static bool scan_program(struct command_scan *s, struct command_argv c)
 {
     const char *name = name_of(*c.argv);
 
@@ -351,9 +351,9 @@ static bool scan_program(struct scan *s, struct words c)
         }
     }
     if (strstr(*c.argv, "/etc/init.d/") == *c.argv) {
-        static const struct client script = {"", "", "start", "", USE_A_UNIT, false};
+        static const struct daemon_client script = {"", "", "start", "", USE_A_UNIT, false};
 
-        return scan_client(s, (struct words){(char *[]){*c.argv, c.argv[1], *c.argv, NULL}, true},
+        return scan_client(s, (struct command_argv){(char *[]){*c.argv, c.argv[1], *c.argv, NULL}, true},
                            &script);
     }
     if (is_in("ssh", name)) {
@@ -364,7 +364,7 @@ static bool scan_program(struct scan *s, struct words c)
 
 /* Returns true if the command is known to be a request that ends at once, such as `systemctl
  * restart`. Nothing of such a command has to be stopped, whichever user runs it. */
-static bool scan_command(struct scan *s, struct words c)
+static bool scan_command(struct command_scan *s, struct command_argv c)
 {
     s->depth++;
     const bool is_request = s->depth <= DEPTH_MAX && *c.argv && scan_program(s, c);
@@ -388,12 +388,12 @@ int unsupervised_check(const struct invocation *inv, bool is_service, struct ctl
     if (options_allow_unsupervised(inv)) {
         return 0;
     }
-    struct scan s = {.is_service = is_service,
+    struct command_scan s = {.is_service = is_service,
                      .may_kill = may_kill_others(),
                      .has_systemd = access("/run/systemd/system", F_OK) == 0};
     int code = 0;
 
-    (void)scan_command(&s, (struct words){inv->rest, true});
+    (void)scan_command(&s, (struct command_argv){inv->rest, true});
     if (s.refusal.size) {
         code = ctl_fail(e, -RD_EINVALID, "%s. To run the command anyway, " OVERRIDE,
                         buf_str(&s.refusal));

@@ -12,7 +12,7 @@ struct candidate_facts {
     const char *parts; /* borrowed; may be NULL */
 };
 
-struct exec_facts {
+struct exec_identity {
     struct blob *name; /* borrowed; NULL if the application has no name */
     uint32_t command;  /* a hash of the words of CMD */
 };
@@ -20,7 +20,7 @@ struct exec_facts {
 struct uplink { /* the caller sets the first three fields, and the rest to zeros */
     struct resource_context *context;
     struct candidate_facts lock;
-    struct exec_facts exec;
+    struct exec_identity exec;
     uint64_t ids[QUERY_TYPES]; /* the id of the last request of each type on this connection */
     bool is_new, is_broken;    /* the connection has opened or failed, which is not reported yet */
     bool has_warned_of_difference, has_warned_of_preferred, has_warned_of_ignored_name;

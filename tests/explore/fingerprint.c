@@ -43,12 +43,12 @@ void fingerprint_init(void)
         X(changes_capacity) X(peers_capacity) X(reads_capacity) X(applied_before) X(term_start)
         /* The functions below count it, where it matters: */
         X(state) X(leader) X(vote) X(commit) X(votes) X(votes_count) X(pre_votes) X(peers) X(reads)
-        X(transfer) X(seq) X(asked_after) X(heard.at) X(heard.leader) X(gone) X(refuse_until)
+        X(transfer) X(seq) X(asked_after) X(leader_contact.at) X(leader_contact.leader) X(gone) X(refuse_until)
         X(vote_until) X(election_deadline) X(heartbeat_deadline) X(claim_issued_until) X(claim_held)
         X(claims_given) X(claims_received) X(claims_before)
         /* Left out: */
         X(now) X(seq_start) X(saves_taken) X(saves_done) X(hard_taken) X(takeover_ms) X(timing)
-        X(heard.term) X(led_until) X(transfer_failed) X(transfer_failed_at)
+        X(leader_contact.term) X(led_until) X(transfer_failed) X(transfer_failed_at)
         X(leader_since) X(commit_moved) X(commit_notice_deadline) X(round_after) X(round_at))
     MASK(of_transfer, transfer, X(seq) X(deadline) X(waits_until) X(claims_end) X(stop_began) X(stop_by))
     MASK(of_peer, progress,
@@ -143,7 +143,7 @@ static uint64_t hash_times(const host *h)
 {
     const struct raft *r = h->raft;
 
-    return MIX(age(r->heard.at, 2 * T), r->heard.leader, r->gone, until(r->refuse_until),
+    return MIX(age(r->leader_contact.at, 2 * T), r->leader_contact.leader, r->gone, until(r->refuse_until),
                until(r->vote_until), until(LEADS(h) ? r->heartbeat_deadline : r->election_deadline),
                until(r->claim_issued_until), until(r->claim_held), until(claims_after(r)),
                options[O_releases] ? MIX(until(r->claims_given.until), until(r->claims_before)) : 0,

@@ -89,7 +89,7 @@ static void compare_values(const struct token *t, const json_t *value)
 static void check_scanner(const char *text, size_t size)
 {
     struct pool pool = {0};
-    struct scan s = {.text = cursor_over(text, size), .pool = &pool, .values_left = UINT32_MAX};
+    struct json_scan s = {.text = cursor_over(text, size), .pool = &pool, .values_left = UINT32_MAX};
     bool is_valid = scan_value(&s) == 0 && !scan_has_more(&s);
     json_error_t error;
     json_t *value = json_loadb(text, size, JSON_DECODE_ANY, &error);

@@ -400,7 +400,7 @@ static void link_changes(struct world *w, struct cursor *in)
         break;
     default:
         node_unreachable(w->node, peer, -RD_EUNREACHABLE, "it was not there",
-                         (struct peer_signs){0});
+                         (struct peer_dial_failure){0});
     }
 }
 

@@ -154,7 +154,7 @@ static uint64_t events_from(const struct state *s, uint64_t revision)
 {
     const struct span all = {(const uint8_t *)"", (const uint8_t *)"", 1, 1};
     struct watch *w =
-        watch_open(state_watches(s), &(struct watch_wish){.span = all, .start = revision});
+        watch_open(state_watches(s), &(struct watch_options){.span = all, .start = revision});
     uint64_t budget = UINT64_MAX, hash = 0;
     struct watch_event e;
     enum watch_found found;
@@ -174,7 +174,7 @@ static uint64_t first_event(const struct state *s, uint8_t letter, uint64_t star
 {
     const struct span span = {&letter, &(uint8_t){(uint8_t)(letter + 1)}, 1, 1};
     struct watch *w =
-        watch_open(state_watches(s), &(struct watch_wish){.span = span, .start = start});
+        watch_open(state_watches(s), &(struct watch_options){.span = span, .start = start});
     struct watch_event e;
     enum watch_found found = watch_read(w, &(uint64_t){UINT64_MAX}, &e);
 

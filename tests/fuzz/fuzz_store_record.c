@@ -65,7 +65,7 @@ static void try_identity(const uint8_t *data, size_t size)
 
 static void try_hard(const uint8_t *data, size_t size)
 {
-    struct store_hard r, before;
+    struct store_hard_state r, before;
     uint8_t bytes[STORE_HARD_SIZE];
 
     spoil(&r, &before, sizeof r);

@@ -74,7 +74,7 @@ static void write_batch(struct cursor *c, uint8_t step, struct store_position *a
     buf_done(&pages);
 }
 
-static void check_replay(struct store_shape shape, const struct store_replay *r)
+static void check_replay(struct store_log_shape shape, const struct store_replay *r)
 {
     const struct store_batch batch = store_tail_batch(&r->tail);
     struct store_replay again = {.position = r->position, .shape = r->shape};
@@ -110,7 +110,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             write_batch(&c, step, &next);
         }
     }
-    const struct store_shape before = r.shape;
+    const struct store_log_shape before = r.shape;
     const char *why = store_ring_replay(&ring, &r);
     if (why) {
         rd_assert(*why && r.offset < sizeof file && r.offset % BLOCK == 0);

@@ -120,7 +120,7 @@ static void open_watch(struct bench *b, uint32_t number, bool is_prefix)
 {
     uint8_t end[STATE_KEY_MAX];
     const uint8_t *key = key_of(b, 100 * scatter(number, b->watches));
-    struct watch_wish wish = {.span = {key, NULL, KEY_SIZE, 0}, .token = number};
+    struct watch_options wish = {.span = {key, NULL, KEY_SIZE, 0}, .token = number};
 
     wish.span = is_prefix ? span_of_prefix(key, KEY_SIZE - 1, end) : wish.span;
     b->open[number] = watch_open(state_watches(b->state), &wish);
@@ -163,7 +163,7 @@ static void measure_load(struct bench *b)
 static void measure_revocations(struct bench *b)
 {
     uint8_t end[STATE_KEY_MAX];
-    const struct watch_wish wish = {.span = span_of_prefix(NULL, 0, end), .no_deletes = true};
+    const struct watch_options wish = {.span = span_of_prefix(NULL, 0, end), .no_deletes = true};
 
     start(b);
     for (uint32_t i = 0; i < b->leases; i++) {

@@ -149,7 +149,7 @@ static void mind_application(struct copy *c)
 
 /* The claim for an exec with a name. During a hand-over, only a holder gets one, and has to stop. */
 static void limit_claim(struct copy *c, const struct query *q, struct node_public *p,
-                        struct answer *a)
+                        struct query_answer *a)
 {
     struct sim_host *h = c->host;
     const mono_ms now = host_clock(c->sim, h);
@@ -173,7 +173,7 @@ static void tell_claim(struct copy *c, const struct query *q)
     const enum query_type to = q->type;
     struct sim_host *h = c->host;
     const mono_ms now = host_clock(c->sim, h);
-    struct answer *a = &answer(c, to)->event.answer;
+    struct query_answer *a = &answer(c, to)->event.answer;
     struct node_public p;
 
     host_begin(c->sim, h);
@@ -223,7 +223,7 @@ static uint64_t number_in(const void *json, const char *name, int base)
 
 static void read_answer(const void *json, struct parcel *p)
 {
-    struct answer *a = &p->event.answer;
+    struct query_answer *a = &p->event.answer;
     const char *cluster = tenants_field(json, "\"cluster_id\":\"");
 
     (void)snprintf(p->cluster_id, sizeof p->cluster_id, "%.32s", cluster ? cluster : "");

@@ -504,7 +504,7 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
         return false;
     case SIM_EV_FAILED:
         node_unreachable(h->node, (raft_id)e->peer + 1, -(int)e->number, "no link",
-                         (struct peer_signs){0});
+                         (struct peer_dial_failure){0});
         return false;
     case SIM_EV_PERSISTED:
         persisted(s, h, e->number);

@@ -319,7 +319,7 @@ static void open_on(struct sim *s, struct sim_watcher *w, struct sim_host *h)
     const uint8_t *key = (const uint8_t *)w->prefix;
     uint16_t size = (uint16_t)strlen(w->prefix);
     uint8_t end[STATE_KEY_MAX];
-    const struct watch_wish wish = {.span = size == 2 ? (struct span){.key = key, .key_size = size}
+    const struct watch_options wish = {.span = size == 2 ? (struct span){.key = key, .key_size = size}
                                                       : span_of_prefix(key, size, end),
                                     .start = w->resume,
                                     .no_puts = w->no_puts,

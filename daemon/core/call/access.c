@@ -167,7 +167,7 @@ struct attached { /* the existing leases to which a transaction attaches keys, i
 static struct attached attached_by(const struct call *call)
 {
     struct attached found = {0};
-    struct walk w = {0};
+    struct txn_walk w = {0};
     const struct state_txn *txn;
     const struct state_op *op;
     uint64_t granted = 0;

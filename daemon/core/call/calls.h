@@ -10,13 +10,13 @@
  * so the number of steps alone would not protect the heartbeats. */
 enum { SHARE_STEPS = 256, SHARE_MS = 5 };
 
-struct share { /* a budget of steps and time; all zeros is an unused one */
+struct turn_share { /* a budget of steps and time; all zeros is an unused one */
     uint32_t steps;
     uint32_t more_steps; /* steps that it may take beyond SHARE_STEPS */
     mono_ms until;
 };
 /* Charges one step to a share of the turn. Returns false if its steps or its time are used up. */
-bool share_take(const struct calls *calls, struct share *share);
+bool share_take(const struct calls *calls, struct turn_share *share);
 /* Returns how many of a front end's lanes may run in this turn. */
 enum lane frontend_lanes(const struct frontend *e);
 

@@ -14,8 +14,8 @@ struct pool_chunk {
     uint8_t data[];
 };
 
-struct pool_duty {
-    struct pool_duty *next;
+struct pool_cleanup {
+    struct pool_cleanup *next;
     void (*release)(void *thing);
     void *thing;
 };
@@ -87,9 +87,9 @@ void *pool_grow(struct pool *p, void *items, uint32_t count, uint32_t *capacity,
 
 void pool_defer(struct pool *p, void (*release)(void *thing), void *thing)
 {
-    struct pool_duty *duty = pool_alloc(p, sizeof *duty);
+    struct pool_cleanup *duty = pool_alloc(p, sizeof *duty);
 
-    *duty = (struct pool_duty){p->duties, release, thing};
+    *duty = (struct pool_cleanup){p->duties, release, thing};
     p->duties = duty;
 }
 
@@ -113,7 +113,7 @@ void pool_done(struct pool *p)
 {
     const struct pool all = pool_take(p);
 
-    for (const struct pool_duty *duty = all.duties; duty; duty = duty->next) {
+    for (const struct pool_cleanup *duty = all.duties; duty; duty = duty->next) {
         duty->release(duty->thing);
     }
     for (struct pool_chunk *chunk = all.chunks, *next; chunk; chunk = next) {

@@ -10,7 +10,7 @@
 
 enum { AGAIN_MS = 50 };
 
-struct work { /* the `own` of a call */
+struct revocation_state { /* the `own` of a call */
     struct revocation revocation;
     revocation_cb *revoked;
     uint64_t granted;
@@ -19,7 +19,7 @@ struct work { /* the `own` of a call */
 
 static bool record_lock_name(void *call, const struct state_kv *kv)
 {
-    struct work *w = ((struct call *)call)->own;
+    struct revocation_state *w = ((struct call *)call)->own;
     uint16_t prefix_size = state_candidate_prefix(kv);
     struct state_kv ahead;
 
@@ -47,7 +47,7 @@ static void attempt(struct call *call);
  * missed. */
 static void answered(struct call *call)
 {
-    const struct work *w = call->own;
+    const struct revocation_state *w = call->own;
     const struct state_lease *lease = state_lease(call_state(call), call->lease);
 
     if (call->code == 0) {
@@ -65,7 +65,7 @@ static void answered(struct call *call)
  * binding. Otherwise ends the call and returns NULL. */
 static struct lease_binding *examine(struct call *call)
 {
-    struct work *w = call->own;
+    struct revocation_state *w = call->own;
     struct lease_binding *binding = bindings_find(&call->calls->bindings, call_state(call), call->lease);
 
     if (!binding || binding->granted != w->granted || may_be_in_use(call)) {
@@ -79,7 +79,7 @@ static struct lease_binding *examine(struct call *call)
 
 static void attempt(struct call *call)
 {
-    const struct work *w = call->own;
+    const struct revocation_state *w = call->own;
     const struct state_op revoke = {.type = STATE_OP_REVOKE,
                                     .flags = STATE_IN_PARTS,
                                     .lease = call->lease,
@@ -92,14 +92,14 @@ static void attempt(struct call *call)
 
 static void skip_and_attempt(struct call *call)
 {
-    const struct revocation *r = &((const struct work *)call->own)->revocation;
+    const struct revocation *r = &((const struct revocation_state *)call->own)->revocation;
 
     skip_unavailable(call, cursor_over(r->name, r->name_size), attempt);
 }
 
 static void begin(struct call *call)
 {
-    const struct work *w = call->own;
+    const struct revocation_state *w = call->own;
     struct lease_binding *binding = examine(call);
 
     if (!binding) {
@@ -118,7 +118,7 @@ static void done(struct call *call)
     call->calls->bindings.revoking--;
 }
 
-void revocations_start(struct frontend *frontend, struct owner *owner, revocation_cb *revoked)
+void revocations_start(struct frontend *frontend, struct lease_owner *owner, revocation_cb *revoked)
 {
     static const struct method method = {begin, CALL_UNCOUNTED, METHOD_URGENT};
     struct lease_bindings *bindings = &frontend->calls->bindings;
@@ -126,7 +126,7 @@ void revocations_start(struct frontend *frontend, struct owner *owner, revocatio
     while (owner->bindings_count > 0 && bindings->revoking < REVOCATIONS_MAX) {
         struct lease_binding *binding = LIST_FIRST(&owner->bindings);
         struct call *call = call_new(frontend, &method, NULL, NULL);
-        struct work *w = call_own(call, sizeof *w, done);
+        struct revocation_state *w = call_own(call, sizeof *w, done);
 
         w->revocation.lease = call->lease = binding->lease;
         w->granted = binding->granted;

@@ -4,7 +4,7 @@
 #include "core/state/notes.h"
 #include "core/state/own.h"
 
-void skip_read_waiting(const struct call *call, struct lock_queue *queue)
+void skip_read_waiting(const struct call *call, struct lock_waiters *queue)
 {
     struct state_kv next = queue->holder;
 
@@ -25,7 +25,7 @@ bool skip_is_allowed(const struct call *call, const struct state_kv *candidate)
            !own_is_evicted(call_state(call), candidate->lease);
 }
 
-void skip_begin(const struct lock_queue *queue, struct state_txn *txn)
+void skip_begin(const struct lock_waiters *queue, struct state_txn *txn)
 {
     state_txn_init(txn);
     lock_queue_require(&queue->holder, txn);
@@ -46,7 +46,7 @@ void skip_add(const struct state_kv *skipped, struct state_txn *txn)
 
 /* Returns the last waiting candidate that is known to have the holder's addresses and units, and
  * can take over. Returns the first waiting candidate if there is none. */
-static const struct state_kv *last_alike(const struct lock_queue *queue, struct cursor name,
+static const struct state_kv *last_alike(const struct lock_waiters *queue, struct cursor name,
                                          struct standby_facts *facts)
 {
     for (uint32_t i = queue->count; i-- > 1;) {
@@ -66,9 +66,9 @@ static const struct state_kv *last_alike(const struct lock_queue *queue, struct 
 struct blob *skip_differing(const struct call *call, struct cursor name)
 {
     const struct state *state = call_state(call);
-    struct lock_queue queue = {.holder = state_lock_queue(state, name.data, name.left).first};
+    struct lock_waiters queue = {.holder = state_lock_queue(state, name.data, name.left).first};
     struct standby_facts facts = call_standby_facts(call);
-    struct own_key key;
+    struct internal_key key;
     struct state_txn txn;
 
     if (candidate_flags_find(state, queue.holder.lease).is_asked) {
@@ -125,7 +125,7 @@ static bool is_unavailable(const struct call *call, struct standby_facts *facts,
  * its TTL. */
 static struct blob *unavailable_txn(const struct call *call, struct cursor name)
 {
-    struct lock_queue queue = {.holder = state_lock_queue(call_state(call), name.data, name.left).first};
+    struct lock_waiters queue = {.holder = state_lock_queue(call_state(call), name.data, name.left).first};
     struct standby_facts facts = call_standby_facts(call);
     struct state_txn txn;
 

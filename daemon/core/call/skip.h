@@ -7,19 +7,19 @@
 
 #include "core/call/call.h"
 
-struct lock_queue { /* a lock's holder and waiters; borrowed until the state changes */
+struct lock_waiters { /* a lock's holder and waiters; borrowed until the state changes */
     struct state_kv holder, waiting[LOCK_WAITING_MAX];
     uint32_t count;
     bool has_more;
 };
 
 /* Reads up to LOCK_WAITING_MAX candidates that wait behind `queue->holder` into `queue`. */
-void skip_read_waiting(const struct call *call, struct lock_queue *queue);
+void skip_read_waiting(const struct call *call, struct lock_waiters *queue);
 bool skip_is_allowed(const struct call *call, const struct state_kv *candidate);
 
 /* Begins a transaction to which skip_add() adds the candidates to skip. It applies only while the
  * holder and each skipped candidate are still in their places. */
-void skip_begin(const struct lock_queue *queue, struct state_txn *txn);
+void skip_begin(const struct lock_waiters *queue, struct state_txn *txn);
 void skip_add(const struct state_kv *skipped, struct state_txn *txn);
 
 /* Returns a transaction that skips each candidate with other addresses or units than the holder, if

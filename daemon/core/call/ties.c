@@ -78,7 +78,7 @@ void bindings_sweep(struct lease_bindings *t, const struct state *state, uint32_
 }
 
 void bindings_grant(struct lease_bindings *t, const struct state *state, uint64_t lease, uint64_t index,
-                struct owner *owner)
+                struct lease_owner *owner)
 {
     struct lease_binding *binding = find(t, lease);
 
@@ -101,7 +101,7 @@ void bindings_grant(struct lease_bindings *t, const struct state *state, uint64_
     }
 }
 
-void bindings_renew(struct lease_bindings *t, const struct state *state, uint64_t lease, struct owner *owner)
+void bindings_renew(struct lease_bindings *t, const struct state *state, uint64_t lease, struct lease_owner *owner)
 {
     struct lease_binding *binding = bindings_find(t, state, lease);
 

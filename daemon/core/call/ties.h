@@ -17,11 +17,11 @@ struct lease_binding {
     LIST_ENTRY(lease_binding) sibling;
     uint64_t lease;
     uint64_t granted;    /* index of the entry that granted the lease */
-    struct owner *owner; /* NULL if the lease is no longer bound */
+    struct lease_owner *owner; /* NULL if the lease is no longer bound */
     bool is_revoked;     /* a revocation has begun, and may take effect at any time */
 };
 
-struct owner { /* starts as all zeros, and must live while it has bindings or calls */
+struct lease_owner { /* starts as all zeros, and must live while it has bindings or calls */
     LIST_HEAD(, lease_binding) bindings;
     uint32_t bindings_count;
     uint32_t calls;
@@ -39,8 +39,8 @@ void bindings_done(struct lease_bindings *t);
 /* These two functions update the binding of a lease when a client has granted it in the entry
  * `index`, or asks to renew it. `owner` is the client's owner, and may be NULL. */
 void bindings_grant(struct lease_bindings *t, const struct state *state, uint64_t lease, uint64_t index,
-                struct owner *owner);
-void bindings_renew(struct lease_bindings *t, const struct state *state, uint64_t lease, struct owner *owner);
+                struct lease_owner *owner);
+void bindings_renew(struct lease_bindings *t, const struct state *state, uint64_t lease, struct lease_owner *owner);
 /* Returns the binding of a lease, or NULL if there is none or its grant has ended. */
 struct lease_binding *bindings_find(struct lease_bindings *t, const struct state *state, uint64_t lease);
 void binding_detach(struct lease_binding *binding);

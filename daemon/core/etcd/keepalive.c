@@ -8,8 +8,8 @@
 /* The most parts of one stream, and of all streams of a front end. A stream may always have one. */
 enum { STREAM_PARTS_MAX = 1024, FRONTEND_PARTS_MAX = 2048 };
 
-struct renewal { /* for a request and its repeats; allocated in the pool of the last one */
-    STAILQ_ENTRY(renewal) link;
+struct keepalive_renewal { /* for a request and its repeats; allocated in the pool of the last one */
+    STAILQ_ENTRY(keepalive_renewal) link;
     struct call *stream;
     struct call *part;              /* NULL after the part has ended */
     const struct call_input *input; /* the last of its requests */
@@ -20,8 +20,8 @@ struct renewal { /* for a request and its repeats; allocated in the pool of the 
     bool is_denied;
 };
 
-struct stream {                      /* stored in call->own */
-    STAILQ_HEAD(, renewal) renewals; /* for the stream's oldest requests */
+struct keepalive_stream {                      /* stored in call->own */
+    STAILQ_HEAD(, keepalive_renewal) renewals; /* for the stream's oldest requests */
     uint32_t count;
     struct call_input *newest; /* the newest request that has a renewal */
     bool is_shared;            /* a gRPC stream that has had more than one lease */
@@ -37,8 +37,8 @@ static uint64_t lease_of(const struct call_input *input)
 
 static void part_end(void *renewal, const void *ttl_s, const struct call_error *error)
 {
-    struct renewal *r = renewal;
-    struct stream *s = r->stream->own;
+    struct keepalive_renewal *r = renewal;
+    struct keepalive_stream *s = r->stream->own;
 
     r->ttl_s = ttl_s ? *(const uint64_t *)ttl_s : 0;
     r->answered_at = r->stream->calls->now;
@@ -57,25 +57,25 @@ static void part_cut(void *renewal, const struct call_error *why)
 
 static void part_hold(void *renewal)
 {
-    const struct call *stream = ((const struct renewal *)renewal)->stream;
+    const struct call *stream = ((const struct keepalive_renewal *)renewal)->stream;
 
     stream->sink->hold(stream->client);
 }
 
 static void part_done(struct call *part)
 {
-    (*(struct renewal **)part->own)->part = NULL;
+    (*(struct keepalive_renewal **)part->own)->part = NULL;
     part->frontend->parts--;
 }
 
-static void start_part(struct renewal *r)
+static void start_part(struct keepalive_renewal *r)
 {
     static const struct method method = {etcd_renew, CALL_UNCOUNTED, METHOD_URGENT};
     static const struct sink sink = {.end = part_end, .cut = part_cut, .hold = part_hold};
     const struct call *stream = r->stream;
     struct call *part = r->part = call_new(stream->frontend, &method, &sink, r);
 
-    *(struct renewal **)call_own(part, sizeof(struct renewal *), part_done) = r;
+    *(struct keepalive_renewal **)call_own(part, sizeof(struct keepalive_renewal *), part_done) = r;
     part->frontend->parts++;
     part->began = r->came;
     part->user = stream->user;
@@ -97,7 +97,7 @@ static bool is_stopping(const struct call *call)
     return call->frontend->is_draining && call->expects_more && call->lease;
 }
 
-static bool may_start(const struct call *call, const struct stream *s)
+static bool may_start(const struct call *call, const struct keepalive_stream *s)
 {
     return s->count == 0 ||
            (s->count < STREAM_PARTS_MAX && call->frontend->parts < FRONTEND_PARTS_MAX);
@@ -107,7 +107,7 @@ static bool may_start(const struct call *call, const struct stream *s)
  * The Go client repeats a request every 500 ms until it has an answer, so a slow node would
  * otherwise get ten times the work. The renewal begins only after all of these requests have
  * arrived. */
-static struct renewal *take_with_repeats(const struct call *call, struct stream *s)
+static struct keepalive_renewal *take_with_repeats(const struct call *call, struct keepalive_stream *s)
 {
     struct call_input *next = s->count ? STAILQ_NEXT(s->newest, link) : STAILQ_FIRST(&call->inputs);
     const struct call_input *first = next;
@@ -119,15 +119,15 @@ static struct renewal *take_with_repeats(const struct call *call, struct stream 
         requests++;
     } while (next && lease_of(next) == lease_of(first));
     s->count += requests;
-    struct renewal *r = pool_alloc(&s->newest->pool, sizeof *r);
-    *r = (struct renewal){.input = s->newest, .requests = requests, .came = first->came};
+    struct keepalive_renewal *r = pool_alloc(&s->newest->pool, sizeof *r);
+    *r = (struct keepalive_renewal){.input = s->newest, .requests = requests, .came = first->came};
     return r;
 }
 
-static void take_requests(struct call *call, struct stream *s)
+static void take_requests(struct call *call, struct keepalive_stream *s)
 {
     while (s->count < call->inputs_count && may_start(call, s) && !is_stopping(call)) {
-        struct renewal *r = take_with_repeats(call, s);
+        struct keepalive_renewal *r = take_with_repeats(call, s);
 
         r->stream = call;
         STAILQ_INSERT_TAIL(&s->renewals, r, link);
@@ -139,14 +139,14 @@ static void take_requests(struct call *call, struct stream *s)
 
 /* ---- Answers ---- */
 
-static bool is_answered(const struct renewal *r)
+static bool is_answered(const struct keepalive_renewal *r)
 {
     return r && r->answered_at != UINT64_MAX;
 }
 
 /* Returns true if a renewal's result has waited for longer than an election timeout behind other
  * answers, and has to be repeated. Clients count the TTL from the arrival of the answer. */
-static bool is_stale(const struct renewal *r)
+static bool is_stale(const struct keepalive_renewal *r)
 {
     const struct calls *calls = r->stream->calls;
 
@@ -154,9 +154,9 @@ static bool is_stale(const struct renewal *r)
            calls->now - r->answered_at > calls->config.election_timeout_ms;
 }
 
-static void repeat_stale(const struct call *call, struct stream *s)
+static void repeat_stale(const struct call *call, struct keepalive_stream *s)
 {
-    struct renewal *r;
+    struct keepalive_renewal *r;
 
     STAILQ_FOREACH (r, &s->renewals, link) {
         if (is_stale(r) &&
@@ -166,9 +166,9 @@ static void repeat_stale(const struct call *call, struct stream *s)
     }
 }
 
-static void send_first(struct call *call, struct stream *s)
+static void send_first(struct call *call, struct keepalive_stream *s)
 {
-    struct renewal *r = STAILQ_FIRST(&s->renewals);
+    struct keepalive_renewal *r = STAILQ_FIRST(&s->renewals);
     Etcd__LeaseResponse *answer = etcd_message(call, &etcd__lease_response__descriptor);
 
     answer->header = etcd_header_now(call);
@@ -188,9 +188,9 @@ static void serve(struct call *call);
  * for the client. On a shared stream, another user's lease is reported as unknown, because ending
  * the stream would fail the other leases. The first answer to a JSON client does not wait for
  * buffer space. */
-static bool send_answers(struct call *call, struct stream *s)
+static bool send_answers(struct call *call, struct keepalive_stream *s)
 {
-    const struct renewal *r;
+    const struct keepalive_renewal *r;
 
     for (bool is_first = true; is_answered(r = STAILQ_FIRST(&s->renewals)); is_first = false) {
         if (r->is_denied && !s->is_shared) {
@@ -214,7 +214,7 @@ static bool send_answers(struct call *call, struct stream *s)
 /* Ends the stream with the error of one of its renewals. A shared stream is cut instead of getting
  * "no leader", because after that error the Go client gives up all leases that require a leader,
  * whereas after a cut it retries. */
-static void fail(struct call *call, const struct stream *s)
+static void fail(struct call *call, const struct keepalive_stream *s)
 {
     static const struct call_error no_answer = {
         .code = -RD_ENO_LEADER,
@@ -230,7 +230,7 @@ static void fail(struct call *call, const struct stream *s)
 
 static void serve(struct call *call)
 {
-    struct stream *s = call->own;
+    struct keepalive_stream *s = call->own;
 
     if (!send_answers(call, s)) {
         return;
@@ -253,8 +253,8 @@ static void serve(struct call *call)
 
 static void done(struct call *call)
 {
-    const struct stream *s = call->own;
-    const struct renewal *r;
+    const struct keepalive_stream *s = call->own;
+    const struct keepalive_renewal *r;
 
     STAILQ_FOREACH (r, &s->renewals, link) {
         if (r->part) {
@@ -265,7 +265,7 @@ static void done(struct call *call)
 
 void etcd_keep_alive(struct call *call)
 {
-    struct stream *s = call_own(call, sizeof *s, done);
+    struct keepalive_stream *s = call_own(call, sizeof *s, done);
 
     STAILQ_INIT(&s->renewals);
     serve(call);

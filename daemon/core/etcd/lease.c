@@ -128,7 +128,7 @@ void etcd_renew(struct call *call)
     }
 }
 
-struct keys {
+struct lease_key_list {
     struct call *call;
     ProtobufCBinaryData *items;
     uint32_t count, capacity;
@@ -136,7 +136,7 @@ struct keys {
 
 static bool add_key(void *arg, const struct state_kv *kv)
 {
-    struct keys *keys = arg;
+    struct lease_key_list *keys = arg;
 
     keys->items = mem_grow(keys->items, keys->count, &keys->capacity, sizeof *keys->items);
     keys->items[keys->count++] = etcd_copy(keys->call, kv->key, kv->key_size);
@@ -149,7 +149,7 @@ static void reply_time(struct call *call)
 {
     const Etcd__LeaseTimeToLiveRequest *request = call_request(call);
     Etcd__LeaseTimeToLiveResponse answer = ETCD__LEASE_TIME_TO_LIVE_RESPONSE__INIT;
-    struct keys keys = {.call = call};
+    struct lease_key_list keys = {.call = call};
     uint64_t ms = call->time.remaining_ms;
     bool wants_keys = request->keys && call->time.ttl_s;
 

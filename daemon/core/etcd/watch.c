@@ -14,7 +14,7 @@
 enum { NOTICE_MS = 600000, EARLY_AGAIN_MS = 100, NO_WATCH = -1 };
 #define NO_CEILING UINT64_MAX
 
-struct stream { /* stored in call->own */
+struct watch_stream { /* stored in call->own */
     struct watchers all;
     struct watcher_queue ready;
     /* a watch that has sent part of a revision, and blocks all others */
@@ -41,7 +41,7 @@ struct events_sent {
 /* KV_BYTES: an upper bound, without key and value */
 enum { MESSAGE_BYTES = 1 << 20, KV_BYTES = 64 };
 
-struct batch {
+struct event_batch {
     struct buf *events; /* of struct watch_event */
     size_t count, size;
     size_t earlier; /* the number of events before the last revision */
@@ -62,7 +62,7 @@ static size_t size_of(const struct state_kv *kv)
     return (size_t)KV_BYTES + kv->key_size + kv->value_size;
 }
 
-static void add(struct batch *b, const struct watcher *w, struct watch_event *event)
+static void add(struct event_batch *b, const struct watcher *w, struct watch_event *event)
 {
     event->previous.version = w->prev_kv ? event->previous.version : 0;
     buf_put(b->events, event, sizeof *event);
@@ -75,7 +75,7 @@ static void add(struct batch *b, const struct watcher *w, struct watch_event *ev
 
 /* Returns true if the batch of events is ready to be sent. In JSON, two revisions never share a
  * message, because LavinMQ reads only the first event. */
-static bool is_complete(const struct call *call, const struct watcher *w, const struct batch *b)
+static bool is_complete(const struct call *call, const struct watcher *w, const struct event_batch *b)
 {
     bool is_full = b->size > MESSAGE_BYTES;
 
@@ -85,7 +85,7 @@ static bool is_complete(const struct call *call, const struct watcher *w, const 
 /* Reads the watch's next events into the batch. If there is a `ceiling`, it examines one change at
  * a time, because an event cannot be put back. */
 static void gather(const struct call *call, const struct watcher *w, uint64_t ceiling,
-                   struct batch *b)
+                   struct event_batch *b)
 {
     uint64_t left = CALL_STEP_CHANGES;
     struct watch_event event;
@@ -134,7 +134,7 @@ static void send_message(struct call *call, int64_t id, const struct watch_event
  * would make a message too large gets a separate message. */
 static struct events_sent events_send(struct call *call, const struct watcher *w, uint64_t ceiling)
 {
-    struct batch b = {.events = call_text(call)};
+    struct event_batch b = {.events = call_text(call)};
 
     gather(call, w, ceiling, &b);
     const struct watch_event *events = (const void *)b.events->data;
@@ -155,7 +155,7 @@ static uint64_t revision_now(const struct call *call)
     return state_revision(call_state(call));
 }
 
-static void make_ready(struct stream *s, struct watcher *w)
+static void make_ready(struct watch_stream *s, struct watcher *w)
 {
     if (!w->queue) {
         watcher_enqueue(w, &s->ready);
@@ -173,7 +173,7 @@ static void send_cancelled(struct call *call, int64_t id, uint64_t oldest)
 
 /* ---- Progress ---- */
 
-static void set_ceiling(struct stream *s, uint64_t ceiling)
+static void set_ceiling(struct watch_stream *s, uint64_t ceiling)
 {
     s->ceiling = ceiling;
     while (!TAILQ_EMPTY(&s->parked)) {
@@ -183,7 +183,7 @@ static void set_ceiling(struct stream *s, uint64_t ceiling)
 
 /* Schedules a requested progress answer for the current revision, unless a watch starts in the
  * future. That happens if its client comes from a member that is ahead of this one. */
-static void plan_progress(struct call *call, struct stream *s)
+static void plan_progress(struct call *call, struct watch_stream *s)
 {
     if (s->has_pending_progress && !watchers_are_early(&s->all, revision_now(call))) {
         s->has_pending_progress = false;
@@ -191,13 +191,13 @@ static void plan_progress(struct call *call, struct stream *s)
     }
 }
 
-static void send_progress(struct call *call, struct stream *s)
+static void send_progress(struct call *call, struct watch_stream *s)
 {
     call_send(call, &events_message(call, NO_WATCH, s->ceiling)->base);
     set_ceiling(s, NO_CEILING);
 }
 
-static void plan_notices(struct call *call, struct stream *s)
+static void plan_notices(struct call *call, struct watch_stream *s)
 {
     if (call->calls->now < s->notices_at) {
         return;
@@ -213,7 +213,7 @@ static void plan_notices(struct call *call, struct stream *s)
 
 /* ---- Events ---- */
 
-static void visit(struct call *call, struct stream *s, struct watcher *w)
+static void visit(struct call *call, struct watch_stream *s, struct watcher *w)
 {
     if (watch_revision(w->open) >= s->ceiling) {
         watcher_enqueue(w, &s->parked);
@@ -242,7 +242,7 @@ static void visit(struct call *call, struct stream *s, struct watcher *w)
 
 /* Serves the next ready watch, or sends a progress answer that is due. Returns false if there is
  * nothing to send. */
-static bool send_next(struct call *call, struct stream *s)
+static bool send_next(struct call *call, struct watch_stream *s)
 {
     struct watcher *w = s->fragmented ? s->fragmented : TAILQ_FIRST(&s->ready);
 
@@ -280,9 +280,9 @@ static bool waits_for_lock(const struct call *call, const Etcd__WatchCreateReque
 }
 
 static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRequest *request,
-                                    struct watch_wish wish)
+                                    struct watch_options wish)
 {
-    struct stream *s = call->own;
+    struct watch_stream *s = call->own;
 
     for (size_t i = 0; i < request->n_filters; i++) {
         if (request->filters[i] == ETCD__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT) {
@@ -311,8 +311,8 @@ static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRe
 static enum etcd_failure create(struct call *call, const Etcd__WatchCreateRequest *request)
 {
     ProtobufCBinaryData key = request->key.len ? request->key : etcd_bytes((const uint8_t *)"", 1);
-    struct stream *s = call->own;
-    struct watch_wish wish = {0};
+    struct watch_stream *s = call->own;
+    struct watch_options wish = {0};
     enum etcd_failure failure = compile_span(key, request->range_end, call->user, &wish.span);
 
     if (failure) {
@@ -330,7 +330,7 @@ static enum etcd_failure create(struct call *call, const Etcd__WatchCreateReques
 
 static enum etcd_failure obey(struct call *call, const Etcd__WatchRequest *request)
 {
-    struct stream *s = call->own;
+    struct watch_stream *s = call->own;
 
     if (request->request_union_case == ETCD__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST) {
         return create(call, request->create_request);
@@ -354,7 +354,7 @@ static void serve(struct call *call);
 
 static void leave(struct call *call)
 {
-    const struct stream *s = call->own;
+    const struct watch_stream *s = call->own;
 
     if (call->calls->now < s->leaves_at) {
         call_sleep(call, s->leaves_at, leave);
@@ -368,7 +368,7 @@ static void leave(struct call *call)
  * tries another member. In a rolling restart, the watches of three members move to two. The Go
  * client never retries a single refused watch, but takes a whole stream to the next member, without
  * a pause. */
-static bool may_fit_elsewhere(const struct call *call, const struct stream *s)
+static bool may_fit_elsewhere(const struct call *call, const struct watch_stream *s)
 {
     return call->is_duplex && !s->has_new_watch && s->all.count < s->all.slots->max;
 }
@@ -378,7 +378,7 @@ static bool may_fit_elsewhere(const struct call *call, const struct stream *s)
 static void take_request(struct call *call)
 {
     const struct call_error error = etcd_error(obey(call, call_request(call)));
-    struct stream *s = call->own;
+    struct watch_stream *s = call->own;
 
     if (error.detail == ETCD_TOO_MANY && may_fit_elsewhere(call, s)) {
         s->leaves_at = call->calls->now + CALL_RETRY_MS;
@@ -399,7 +399,7 @@ static void take_request(struct call *call)
 
 /* Returns true if the next step should handle a request instead of sending events. Over gRPC the
  * two alternate, because requests can come without end. */
-static bool is_turn_of_request(const struct call *call, const struct stream *s)
+static bool is_turn_of_request(const struct call *call, const struct watch_stream *s)
 {
     bool is_turn_of_events = call->is_duplex && s->has_obeyed && !TAILQ_EMPTY(&s->ready);
 
@@ -410,7 +410,7 @@ static bool is_turn_of_request(const struct call *call, const struct stream *s)
 /* Puts an idle stream to sleep, or ends it if it has no watch and expects no more requests, because
  * Patroni would wait for events for ever. A pending progress answer needs a timer, because changes
  * of other keys do not wake the call. */
-static void rest(struct call *call, const struct stream *s)
+static void rest(struct call *call, const struct watch_stream *s)
 {
     if (RB_EMPTY(&s->all.ids) && !call->expects_more) {
         call_reply(call, NULL);
@@ -425,7 +425,7 @@ static void rest(struct call *call, const struct stream *s)
  * one busy. */
 static void serve(struct call *call)
 {
-    struct stream *s = call->own;
+    struct watch_stream *s = call->own;
 
     if (call->frontend->is_draining && call->expects_more) {
         call_cut(call, calls_stop_error(false));
@@ -448,14 +448,14 @@ static void serve(struct call *call)
 
 static void on_ready(struct call *call, uint32_t place)
 {
-    struct stream *s = call->own;
+    struct watch_stream *s = call->own;
 
     make_ready(s, watchers_at(&s->all, place));
 }
 
 static void done(struct call *call)
 {
-    struct stream *s = call->own;
+    struct watch_stream *s = call->own;
 
     watchers_done(&s->all);
 }
@@ -481,7 +481,7 @@ static void begin(struct call *call)
  * as possible, and works without a quorum. */
 void etcd_watch(struct call *call)
 {
-    struct stream *s = call_own(call, sizeof *s, done);
+    struct watch_stream *s = call_own(call, sizeof *s, done);
 
     watchers_init(&s->all, &call->frontend->watches);
     TAILQ_INIT(&s->ready);

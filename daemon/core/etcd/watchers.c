@@ -86,7 +86,7 @@ static uint32_t free_place(struct watchers *all)
 }
 
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
-                              struct watch_wish wish, bool is_for_lock)
+                              struct watch_options wish, bool is_for_lock)
 {
     struct stream_slot slot =
         call_stream_slot(call, (uint8_t)(1 + (wish.span.key_size + wish.span.end_size) / SLOT_BYTES));

@@ -36,7 +36,7 @@ void watchers_done(struct watchers *all);
 /* Opens a watch on this stream. `id` has to be unused, or 0 to choose a free id. Returns NULL if
  * the node has too many watches. */
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
-                              struct watch_wish wish, bool is_for_lock);
+                              struct watch_options wish, bool is_for_lock);
 void watchers_close(struct watchers *all, struct watcher *w);
 struct watcher *watchers_find(struct watchers *all, int64_t id); /* NULL: none */
 struct watcher *watchers_at(struct watchers *all, uint32_t place);

@@ -15,7 +15,7 @@ enum {
 
 /* ---- The transition table ---- */
 
-enum event {
+enum service_event {
     /* What has happened since the last poll: */
     FAILED,   /* a run has failed, or the active instance is failing */
     ENDED,    /* a run has ended without a failure */
@@ -104,7 +104,7 @@ static void set_earliest(struct service_status *s, enum service_clock clock, ser
 
 /* Applies an event that began at `since` to the service's state machine, and sets the clocks of the
  * new state. */
-static void step(struct service_status *s, enum event event, service_time since, service_time now)
+static void step(struct service_status *s, enum service_event event, service_time since, service_time now)
 {
     const enum service_state from = s->state, to = transitions[event][from];
 
@@ -232,7 +232,7 @@ static bool is_failure(const struct service_status *s, const struct service_end 
 
 void service_record_end(struct service_status *s, const struct service_end *end, service_time now)
 {
-    static const enum event events[] = {[SERVICE_END_EXITED] = ENDED,
+    static const enum service_event events[] = {[SERVICE_END_EXITED] = ENDED,
                                         [SERVICE_END_STOPPED] = ENDED,
                                         [SERVICE_END_ORDERED] = ORDERED,
                                         [SERVICE_END_OWN_MOVE] = OWN_MOVE};
@@ -338,7 +338,7 @@ static bool awaits_retry(const struct service_status *s, service_time now)
                max_u64(2 * (uint64_t)s->retry_ms, RETRY_MS_MIN);
 }
 
-static enum event event_of(const struct service_status *s, const struct service_observation *o,
+static enum service_event event_of(const struct service_status *s, const struct service_observation *o,
                            service_time now)
 {
     const bool is_doubted = s->at[SERVICE_DOUBTED] != SERVICE_NEVER;
@@ -446,7 +446,7 @@ void service_observe(struct service_record *r, const struct service_observation 
     struct service_status *s = &r->status;
 
     record_presence(s, o, now);
-    const enum event event = event_of(s, o, now);
+    const enum service_event event = event_of(s, o, now);
     if (event == WORKS && o->phase == SERVICE_PHASE_RUNS) {
         record_success(s, o, now);
     } else if (event == YOUNG && s->state != PRV) {

@@ -126,14 +126,14 @@ static void revoked(struct call *call)
     }
 }
 
-struct search {
+struct holder_search {
     struct call *call;
     uint32_t keys;
 };
 
 static bool find_holder_key(void *search, const struct state_kv *kv)
 {
-    struct search *s = search;
+    struct holder_search *s = search;
 
     return !native_record_release(s->call, kv) && ++s->keys < STATE_DELETES_MAX;
 }
@@ -181,7 +181,7 @@ static void revoke_now(struct call *call)
     bool yields = r->yields && !call->user;
 
     own->flag_count = own_count(call_state(call), call->lease);
-    state_each_leased(call_state(call), call->lease, find_holder_key, &(struct search){call, 0});
+    state_each_leased(call_state(call), call->lease, find_holder_key, &(struct holder_search){call, 0});
     if (native_spare_holder(call)) {
         return;
     }

@@ -152,7 +152,7 @@ static void enter_now(struct call *call)
     struct lock_queue_entry queue = call->candidate->queue;
     struct buf memory = BUF_INIT;
     struct state_txn more;
-    struct own_key key;
+    struct internal_key key;
 
     state_txn_init(&more);
     native_put_status_record(call, 0, NULL, &memory, &more);
@@ -233,7 +233,7 @@ static void plan_flag_updates(struct call *call, uint32_t flags)
     const struct admin_request *r = native_request(call);
     struct buf memory = BUF_INIT;
     struct state_txn txn;
-    struct own_key key;
+    struct internal_key key;
 
     state_txn_init(&txn);
     native_put_status_record(call, flags, r->value, &memory, &txn);
@@ -352,7 +352,7 @@ void native_holder(struct call *call)
 
 static void watch_span(struct call *call, struct span span)
 {
-    const struct watch_wish wish = {.span = span, .token = call_watch_token(call)};
+    const struct watch_options wish = {.span = span, .token = call_watch_token(call)};
 
     call_watch(call, watch_open(state_watches(call_state(call)), &wish));
 }
@@ -362,7 +362,7 @@ static void watch_span(struct call *call, struct span span)
  * own. */
 static void watch_flags(struct call *call, uint64_t lease)
 {
-    struct own_key bounds[2];
+    struct internal_key bounds[2];
     struct buf key = BUF_INIT;
 
     for (uint32_t i = 1; i < call->watches_count; i++) {

@@ -145,7 +145,7 @@ static void require(const struct blob *key, enum state_relation relation, uint64
  * older, and a key never gets such a revision again. */
 static uint64_t revision_to_match(const struct admin_request *r, const struct state *state)
 {
-    const struct admin_tags *tags = &r->conditions->match;
+    const struct admin_etags *tags = &r->conditions->match;
     struct state_kv kv;
 
     if (tags->count > 1 && state_get(state, r->key->data, r->key->size, &kv)) {

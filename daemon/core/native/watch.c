@@ -88,7 +88,7 @@ static void open_watch(struct call *call)
 {
     const struct admin_request *r = native_request(call);
     uint8_t end[STATE_KEY_MAX];
-    const struct watch_wish wish = {.span = native_span(r->key, r->prefix, end),
+    const struct watch_options wish = {.span = native_span(r->key, r->prefix, end),
                                     .start = r->after_set ? r->after + 1 : 0,
                                     .token = call_watch_token(call)};
 

@@ -78,7 +78,7 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
 /* Records a failed connection. A certificate from an unknown CA with the member's own id is not
  * taken as a sign of a second cluster, because it may come from a failed change of the CA. */
 void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
-                      struct peer_signs signs)
+                      struct peer_dial_failure signs)
 {
     if ((code == -RD_EWRONG_CLUSTER || (signs.foreign && signs.foreign != peer)) &&
         membership_find(raft_membership(n->raft), peer)) {

@@ -489,7 +489,7 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
         .vote = r->vote,
         .leader = r->leader,
         .leader_committed = r->leader && rlog_term(&r->log, r->commit) == r->term,
-        .leader_contact = r->heard.at,
+        .leader_contact = r->leader_contact.at,
         .gone = r->gone,
         .commit = r->commit,
         .base = r->log.base.index,

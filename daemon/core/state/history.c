@@ -139,7 +139,7 @@ uint64_t history_seek(const struct history *h, uint64_t revision)
 /* Few watches need a previous value, so previous values are dropped before whole revisions are. */
 enum { VALUE_WEIGHT = 8 };
 
-struct candidate {
+struct dropped_revision {
     uint64_t revision;
     uint64_t first;        /* the number of its first change, in the history or in its remains */
     uint32_t count;        /* its changes; 0 if it is missing or has too many */
@@ -147,7 +147,7 @@ struct candidate {
 };
 
 /* Returns the change with index `number` within the revision `c`, or NULL after its last change. */
-static const struct change *change_of(const struct history *h, const struct candidate *c,
+static const struct change *change_of(const struct history *h, const struct dropped_revision *c,
                                       uint32_t number)
 {
     const uint64_t at = c->first + number;
@@ -161,15 +161,15 @@ static const struct change *change_of(const struct history *h, const struct cand
     return change->revision == c->revision ? change : NULL;
 }
 
-static struct candidate candidate_of(const struct history *h, uint64_t revision)
+static struct dropped_revision candidate_of(const struct history *h, uint64_t revision)
 {
-    struct candidate c = {.revision = revision,
+    struct dropped_revision c = {.revision = revision,
                           .first = revision < h->oldest ? remains_seek(&h->remains, revision)
                                                         : history_seek(h, revision)};
 
     for (const struct change *change; (change = change_of(h, &c, c.count)) != NULL; c.count++) {
         if (c.count == REMAINS_CHANGES_MAX) {
-            return (struct candidate){0};
+            return (struct dropped_revision){0};
         }
         c.keys += (uint32_t)STATE_CHANGE_COST + change_key(change)->key_size;
         c.values += change->before ? change->before->value_size : 0;
@@ -179,12 +179,12 @@ static struct candidate candidate_of(const struct history *h, uint64_t revision)
 
 /* Returns how many bytes of the revision `c` are kept if each revision may use `share` bytes: all,
  * all but the previous values, or none. */
-static uint32_t bytes_kept(const struct candidate *c, uint32_t share)
+static uint32_t bytes_kept(const struct dropped_revision *c, uint32_t share)
 {
     return c->keys > share ? 0 : c->keys + (c->values <= share / VALUE_WEIGHT ? c->values : 0);
 }
 
-static uint32_t share_of_each(const struct candidate *all, uint32_t count)
+static uint32_t share_of_each(const struct dropped_revision *all, uint32_t count)
 {
     for (uint32_t share = VALUE_WEIGHT * REMAINS_BYTES_MAX;; share -= share / 4) {
         uint64_t bytes = 0;
@@ -216,7 +216,7 @@ static struct kv_item *keep_version(struct kv_item *item, bool is_kept)
  * no memory, and afterwards no watch can use it. If the revision has only one change, the summary
  * names that change, so no search is needed. */
 static void keep(struct remains *r, const struct history *h, const struct summary *summary,
-                 const struct candidate *c, uint32_t bytes)
+                 const struct dropped_revision *c, uint32_t bytes)
 {
     for (uint32_t i = 0; i < c->count && bytes > 0; i++) {
         const struct change *change = change_of(h, c, i);
@@ -233,7 +233,7 @@ struct remains history_remains(const struct history *h, const struct summary *su
 {
     uint64_t revisions[SUMMARY_PARTS_MAX];
     const uint32_t named = summary_revisions(summary, revisions);
-    struct candidate *all = mem_alloc(SUMMARY_PARTS_MAX * sizeof *all);
+    struct dropped_revision *all = mem_alloc(SUMMARY_PARTS_MAX * sizeof *all);
     struct remains r = {0};
     uint32_t count = 0;
 

@@ -30,7 +30,7 @@ struct state {
     struct history *history;
     uint64_t history_bytes_max;
     struct watch_set *watches;
-    struct run *run;
+    struct txn_run *run;
     bool is_shed;
     struct kv_item *next_to_shed; /* NULL once state_shed() has examined all keys */
     struct { /* while rows are loaded: the keys with the highest mod_revision */
@@ -42,19 +42,19 @@ struct state {
 /* Appends the rows of all leases, and the row of the level. */
 void state_lease_rows(const struct state *s, struct state_rows *rows);
 
-struct planned {
+struct planned_op {
     struct state_op op;
     struct answer_step step;
 };
 
-struct run { /* a running transaction; its arrays are reused for the next one */
+struct txn_run { /* a running transaction; its arrays are reused for the next one */
     struct state *state;
     struct state_result *result;
     struct state_answer *answer; /* NULL if no client of this node wants the answer */
     bool is_entry; /* a log entry: every node runs it, so it must not read the history */
     uint32_t examined, passed; /* `passed`: visited keys that are not yet counted as examined */
-    struct walk walk;
-    struct planned *plan;
+    struct txn_walk walk;
+    struct planned_op *plan;
     uint32_t plan_count, plan_capacity;
     struct change *changes;
     uint32_t changes_count, changes_capacity;
@@ -64,7 +64,7 @@ struct run { /* a running transaction; its arrays are reused for the next one */
 
 /* Refuses the transaction: stores `actual`, the number that explains the refusal, in the result,
  * and returns `code`. */
-static inline int run_refuse(struct run *r, int code, uint64_t actual)
+static inline int run_refuse(struct txn_run *r, int code, uint64_t actual)
 {
     r->result->actual = actual;
     return code;
@@ -72,7 +72,7 @@ static inline int run_refuse(struct run *r, int code, uint64_t actual)
 
 /* Adds `keys` to the transaction's count of examined keys. Returns 0, or -RD_ETOO_LARGE if that
  * would exceed STATE_EXAMINED_MAX. */
-static inline int run_examine(struct run *r, uint64_t keys)
+static inline int run_examine(struct txn_run *r, uint64_t keys)
 {
     if (keys > STATE_EXAMINED_MAX - r->examined) {
         return run_refuse(r, -RD_ETOO_LARGE, STATE_EXAMINED_MAX);
@@ -84,15 +84,15 @@ static inline int run_examine(struct run *r, uint64_t keys)
 /* plan.c: evaluates the compares of an encoded transaction, lists the operations to run in
  * `r->plan`, and sets result->succeeded. Returns 0, or the negative code that refuses the
  * transaction. */
-int plan_make(struct run *r, const void *txn, size_t size);
+int plan_make(struct txn_run *r, const void *txn, size_t size);
 
 /* range.c: runs a STATE_OP_RANGE. Returns 0, or the negative code that refuses the transaction. */
-int range_run(struct run *r, const struct state_op *op, struct answer_step *step);
+int range_run(struct txn_run *r, const struct state_op *op, struct answer_step *step);
 
 /* run.c: runs the command's transaction, and fills in `result`. The caller takes over the
  * references in `r->changes`, which is empty if the transaction was refused. */
-void run_txn(struct run *r, const struct state_command *c, struct state_result *result,
+void run_txn(struct txn_run *r, const struct state_command *c, struct state_result *result,
              struct state_answer *answer);
-void run_free(struct run *r);
+void run_free(struct txn_run *r);
 
 #endif

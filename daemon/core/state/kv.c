@@ -126,30 +126,30 @@ static int by_lease(const struct kv_item *a, const struct kv_item *b)
     return a->lease == b->lease ? by_key(a, b) : TREE_ORDER(a->lease, b->lease);
 }
 
-struct sum {
+struct subtree_sum {
     uint64_t oldest; /* create revision */
     uint32_t count;
 };
 
-static const struct sum NO_KEYS = {.oldest = UINT64_MAX};
+static const struct subtree_sum NO_KEYS = {.oldest = UINT64_MAX};
 
 /* Returns `sum` with the item and one of its subtrees added. `tree` may be NULL. */
-static struct sum sum_with(struct sum sum, const struct kv_item *item, const struct kv_item *tree)
+static struct subtree_sum sum_with(struct subtree_sum sum, const struct kv_item *item, const struct kv_item *tree)
 {
     uint64_t oldest = tree && tree->tree_oldest < item->create_revision ? tree->tree_oldest
                                                                         : item->create_revision;
 
-    return (struct sum){.oldest = min_u64(oldest, sum.oldest),
+    return (struct subtree_sum){.oldest = min_u64(oldest, sum.oldest),
                         .count = sum.count + 1 + (tree ? tree->tree_count : 0)};
 }
 
 static void sum_up(struct kv_item *item)
 {
     const struct kv_item *left = RB_LEFT(item, link);
-    struct sum sum = NO_KEYS;
+    struct subtree_sum sum = NO_KEYS;
 
     if (left) {
-        sum = (struct sum){left->tree_oldest, left->tree_count};
+        sum = (struct subtree_sum){left->tree_oldest, left->tree_count};
     }
     sum = sum_with(sum, item, RB_RIGHT(item, link));
     item->tree_oldest = sum.oldest;
@@ -251,14 +251,14 @@ struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span)
 /* Returns the number of keys in a span and their lowest create revision, in O(log n). From the
  * topmost tree node in the span, one path leads down to each edge of the span, and all subtrees
  * between the two paths are inside it. */
-static struct sum sum_in(const struct kv_map *m, const struct span *span)
+static struct subtree_sum sum_in(const struct kv_map *m, const struct span *span)
 {
     struct kv_item *top = RB_ROOT(&m->tree);
 
     while (top && !if_in(top, span)) {
         top = is_below_end(top, span) ? RB_RIGHT(top, link) : RB_LEFT(top, link);
     }
-    struct sum sum = top ? sum_with(NO_KEYS, top, NULL) : NO_KEYS;
+    struct subtree_sum sum = top ? sum_with(NO_KEYS, top, NULL) : NO_KEYS;
 
     if (!top || !span->end_size) {
         return sum;

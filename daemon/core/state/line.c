@@ -4,12 +4,12 @@
 #include "base/mem.h"
 #include "core/state/kv.h"
 
-struct place {
-    RB_ENTRY(place) link;
+struct queue_entry {
+    RB_ENTRY(queue_entry) link;
     const struct kv_item *item;
 };
 
-RB_HEAD(place_tree, place);
+RB_HEAD(place_tree, queue_entry);
 
 struct indexed_queue {
     RB_ENTRY(indexed_queue) link;
@@ -19,7 +19,7 @@ struct indexed_queue {
     size_t name_size;
 };
 
-static int by_creation(const struct place *left, const struct place *right)
+static int by_creation(const struct queue_entry *left, const struct queue_entry *right)
 {
     const struct kv_item *a = left->item, *b = right->item;
 
@@ -34,9 +34,9 @@ static int by_name(const struct indexed_queue *a, const struct indexed_queue *b)
 }
 
 /* cppcheck-suppress unknownMacro */
-TREE_FUNCTIONS(place_tree, place, link, by_creation)
+TREE_FUNCTIONS(place_tree, queue_entry, link, by_creation)
 TREE_FUNCTIONS(line_tree, indexed_queue, link, by_name)
-TREE_CLEAR(place_tree, place, link, mem_free)
+TREE_CLEAR(place_tree, queue_entry, link, mem_free)
 
 static void queue_free(struct indexed_queue *queue)
 {
@@ -86,11 +86,11 @@ static struct indexed_queue *queue_of(const struct queue_index *set, const struc
 }
 
 /* Returns the queue's entry for a candidate, which has to be in that queue. */
-static struct place *place_of(struct indexed_queue *queue, const struct kv_item *candidate)
+static struct queue_entry *place_of(struct indexed_queue *queue, const struct kv_item *candidate)
 {
     rd_assert(queue != NULL);
-    struct place wanted = {.item = candidate};
-    struct place *place = RB_FIND(place_tree, &queue->places, &wanted);
+    struct queue_entry wanted = {.item = candidate};
+    struct queue_entry *place = RB_FIND(place_tree, &queue->places, &wanted);
 
     rd_assert(place != NULL);
     return place;
@@ -101,7 +101,7 @@ void queue_index_add(struct queue_index *set, const struct kv_item *item)
     if (!candidate_prefix_size(item)) {
         return;
     }
-    const struct place place = {.item = item};
+    const struct queue_entry place = {.item = item};
     struct indexed_queue *queue = queue_of(set, item);
 
     if (!queue) {
@@ -135,7 +135,7 @@ struct queue_index_head queue_index_from(const struct queue_index *set, const vo
     struct line_tree tree = set->tree;
     struct indexed_queue wanted = {.name = name, .name_size = name_size};
     struct indexed_queue *queue = RB_NFIND(line_tree, &tree, &wanted);
-    const struct place *first = queue ? RB_MIN(place_tree, &queue->places) : NULL;
+    const struct queue_entry *first = queue ? RB_MIN(place_tree, &queue->places) : NULL;
     struct queue_index_head head = {0};
 
     if (first) {
@@ -149,8 +149,8 @@ const struct kv_item *queue_index_neighbour(const struct queue_index *set, const
                                      bool is_ahead)
 {
     rd_assert(item != NULL);
-    struct place *own = place_of(queue_of(set, item), item);
-    const struct place *next = is_ahead ? RB_PREV(place_tree, , own) : RB_NEXT(place_tree, , own);
+    struct queue_entry *own = place_of(queue_of(set, item), item);
+    const struct queue_entry *next = is_ahead ? RB_PREV(place_tree, , own) : RB_NEXT(place_tree, , own);
 
     return next ? next->item : NULL;
 }

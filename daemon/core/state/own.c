@@ -26,9 +26,9 @@ enum { YIELDS = 1, UNFIT = 2, AWARE = 4, PAUSABLE = 8, MEMBER_HEAD = 5 };
 
 /* Returns the internal key of one of a lease's flags. The key does not end with the lease id, so
  * that it cannot be taken for a lock candidate's key. */
-static struct own_key flag_key(enum candidate_flag flag, uint64_t lease)
+static struct internal_key flag_key(enum candidate_flag flag, uint64_t lease)
 {
-    struct own_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};
+    struct internal_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};
 
     key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
                                    "lease-%" PRIx64 "-%d", lease, (int)flag);
@@ -37,7 +37,7 @@ static struct own_key flag_key(enum candidate_flag flag, uint64_t lease)
 
 static const struct kv_item *find_flag(const struct state *s, enum candidate_flag flag, uint64_t lease)
 {
-    const struct own_key key = flag_key(flag, lease);
+    const struct internal_key key = flag_key(flag, lease);
 
     return kv_find(&s->map, key.bytes, key.size);
 }
@@ -94,7 +94,7 @@ bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_
 }
 
 struct state_op candidate_flag_op(enum state_op_type type, enum candidate_flag flag, uint64_t lease,
-                            struct own_key *memory)
+                            struct internal_key *memory)
 {
     *memory = flag_key(flag, lease);
     return (struct state_op){
@@ -102,7 +102,7 @@ struct state_op candidate_flag_op(enum state_op_type type, enum candidate_flag f
 }
 
 struct state_op own_member_put(uint64_t lease, const struct candidate_flags *c,
-                               struct own_member *memory)
+                               struct member_flag_memory *memory)
 {
     struct state_op put = candidate_flag_op(STATE_OP_PUT, OWN_MEMBER, lease, &memory->key);
 
@@ -117,7 +117,7 @@ struct state_op own_member_put(uint64_t lease, const struct candidate_flags *c,
     return put;
 }
 
-struct span candidate_flags_span(uint64_t lease, struct own_key memory[2])
+struct span candidate_flags_span(uint64_t lease, struct internal_key memory[2])
 {
     memory[0] = flag_key(0, lease);
     memory[1] = flag_key(CANDIDATE_FLAG_COUNT, lease);
@@ -126,9 +126,9 @@ struct span candidate_flags_span(uint64_t lease, struct own_key memory[2])
 
 /* ---- A member that is about to be removed ---- */
 
-static struct own_key leaving_key(uint32_t member)
+static struct internal_key leaving_key(uint32_t member)
 {
-    struct own_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};
+    struct internal_key key = {.size = sizeof OWN_PREFIX - 1, .bytes = OWN_PREFIX};
 
     key.size += (uint16_t)snprintf((char *)key.bytes + key.size, sizeof key.bytes - key.size,
                                    "leaving-%" PRIu32, member);
@@ -136,7 +136,7 @@ static struct own_key leaving_key(uint32_t member)
 }
 
 struct state_op own_leaving_put(uint32_t member, const struct uuid *store, uint64_t lease,
-                                struct own_key *memory)
+                                struct internal_key *memory)
 {
     *memory = leaving_key(member);
     return (struct state_op){.type = STATE_OP_PUT,
@@ -149,7 +149,7 @@ struct state_op own_leaving_put(uint32_t member, const struct uuid *store, uint6
 
 static struct state_kv find_leaving(const struct state *s, uint32_t member)
 {
-    const struct own_key key = leaving_key(member);
+    const struct internal_key key = leaving_key(member);
     struct state_kv kv;
 
     return state_get(s, key.bytes, key.size, &kv) ? kv : (struct state_kv){0};

@@ -33,7 +33,7 @@
 #define OWN_PREFIX "\0raftd/"
 #define OWN_LOSS_KEY OWN_PREFIX "lost-after" /* internal_record_loss(): u64 index, u64 revision */
 
-struct own_key {
+struct internal_key {
     uint16_t size;
     uint8_t bytes[38];
 };
@@ -72,8 +72,8 @@ struct candidate_flags {
     uint64_t named_at, chosen_at; /* the revisions of OWN_MEMBER and OWN_CHOSEN; 0 if not set */
 };
 
-struct own_member { /* memory for own_member_put() */
-    struct own_key key;
+struct member_flag_memory { /* memory for own_member_put() */
+    struct internal_key key;
     uint8_t value[5 + STATE_SHORT_KEY_MAX];
 };
 
@@ -88,10 +88,10 @@ bool own_has_other(const struct state *s, uint64_t lease, const void *key, size_
 /* These three functions return an operation on one of a lease's flags, the put of its OWN_MEMBER
  * flag, and the span of all its flags. The results borrow from `memory`. */
 struct state_op candidate_flag_op(enum state_op_type type, enum candidate_flag flag, uint64_t lease,
-                            struct own_key *memory);
+                            struct internal_key *memory);
 struct state_op own_member_put(uint64_t lease, const struct candidate_flags *c,
-                               struct own_member *memory);
-struct span candidate_flags_span(uint64_t lease, struct own_key memory[2]);
+                               struct member_flag_memory *memory);
+struct span candidate_flags_span(uint64_t lease, struct internal_key memory[2]);
 
 /* ---- A member that is about to be removed counts as drained, while this key exists ---- */
 
@@ -99,7 +99,7 @@ struct span candidate_flags_span(uint64_t lease, struct own_key memory[2]);
  * the member's store, if that is known, because the member's id may be added again at once. The put
  * borrows from `memory` and `store`. */
 struct state_op own_leaving_put(uint32_t member, const struct uuid *store, uint64_t lease,
-                                struct own_key *memory);
+                                struct internal_key *memory);
 bool own_is_leaving(const struct state *s, uint32_t member, const struct uuid *store);
 /* 0 if the member is not leaving */
 uint64_t own_leaving_lease(const struct state *s, uint32_t member);

@@ -35,7 +35,7 @@ static bool holds_for(const struct state *s, const struct state_compare *c,
 
 /* Evaluates one compare over its span. Returns 0 if it holds, -RD_ECONFLICT or -RD_ESTALE_FENCE if
  * it does not, or -RD_ETOO_LARGE if a limit is exceeded. */
-static int compare(struct run *r, const struct state_compare *c, uint64_t *actual)
+static int compare(struct txn_run *r, const struct state_compare *c, uint64_t *actual)
 {
     const struct span span = SPAN_OF(c);
 
@@ -58,7 +58,7 @@ static int compare(struct run *r, const struct state_compare *c, uint64_t *actua
 /* Evaluates the compares of a transaction into `*succeeded`, and continues the walk with the branch
  * that they select. Returns 0, or a negative code if a limit is exceeded, or if the outermost
  * transaction fails and has no else branch. */
-static int choose(struct run *r, const struct state_txn *txn, bool *succeeded)
+static int choose(struct txn_run *r, const struct state_txn *txn, bool *succeeded)
 {
     uint64_t actual = 0;
     int code = 0;
@@ -74,7 +74,7 @@ static int choose(struct run *r, const struct state_txn *txn, bool *succeeded)
     return code && r->walk.depth == 1 && txn->else_count == 0 ? run_refuse(r, code, actual) : 0;
 }
 
-static int enter(struct run *r, const void *data, size_t size, bool *succeeded)
+static int enter(struct txn_run *r, const void *data, size_t size, bool *succeeded)
 {
     const struct state_txn *txn;
 
@@ -83,7 +83,7 @@ static int enter(struct run *r, const void *data, size_t size, bool *succeeded)
 
 /* Validates the whole transaction, and enters its outermost level. An entry of version 1 cannot be
  * nested, so entering it already validates all of it. */
-static int enter_outermost(struct run *r, const void *txn, size_t size)
+static int enter_outermost(struct txn_run *r, const void *txn, size_t size)
 {
     struct state_txn_effects effects;
 
@@ -96,7 +96,7 @@ static int enter_outermost(struct run *r, const void *txn, size_t size)
     return choose(r, walk_again(&r->walk), &r->result->succeeded);
 }
 
-int plan_make(struct run *r, const void *txn, size_t size)
+int plan_make(struct txn_run *r, const void *txn, size_t size)
 {
     const struct state_op *op;
 
@@ -104,7 +104,7 @@ int plan_make(struct run *r, const void *txn, size_t size)
     int code = enter_outermost(r, txn, size);
     while (code == 0 && (op = walk_next(&r->walk)) != NULL) {
         r->plan = mem_grow(r->plan, r->plan_count, &r->plan_capacity, sizeof *r->plan);
-        struct planned *p = &r->plan[r->plan_count++];
+        struct planned_op *p = &r->plan[r->plan_count++];
 
         p->op = *op;
         p->step = (struct answer_step){.type = op->type, .depth = r->walk.depth};

@@ -14,7 +14,7 @@ enum { PREFETCH_AHEAD = 8 }; /* changes to prefetch, because their keys are scat
 
 /* Counts keys that a read without a log entry visits but does not return; STATE_EXAMINED_PASSED of
  * them count as one examined key. Returns 0 or -RD_ETOO_LARGE. */
-static int pass(struct run *r, uint32_t keys)
+static int pass(struct txn_run *r, uint32_t keys)
 {
     uint32_t all = r->passed + (r->is_entry ? 0 : keys);
 
@@ -58,7 +58,7 @@ static void sift(const struct state_op *op, struct answer_key *heap, uint32_t co
 /* Moves the `wanted` keys that sort first to the front, in order. This takes O(count log wanted),
  * and allocates nothing, unlike qsort(). Returns 0, or -RD_ETOO_LARGE if too many keys were
  * examined. */
-static int sort_first(struct run *r, const struct state_op *op, struct answer_key *keys,
+static int sort_first(struct txn_run *r, const struct state_op *op, struct answer_key *keys,
                       uint32_t count, uint32_t wanted)
 {
     int code = 0;
@@ -85,18 +85,18 @@ static bool is_within(uint64_t value, uint64_t min, uint64_t max)
     return value >= min && (max == 0 || value <= max);
 }
 
-static uint32_t keys_found(const struct run *r)
+static uint32_t keys_found(const struct txn_run *r)
 {
     return r->answer ? r->answer->keys_count : 0;
 }
 
-static bool is_within_limit(const struct run *r, const struct state_op *op,
+static bool is_within_limit(const struct txn_run *r, const struct state_op *op,
                             const struct answer_step *step)
 {
     return is_within(keys_found(r) - step->first, 0, op->query.limit);
 }
 
-static int consider(struct run *r, const struct state_op *op, struct kv_item *item,
+static int consider(struct txn_run *r, const struct state_op *op, struct kv_item *item,
                     const struct answer_step *step, uint64_t cost_in_entry)
 {
     const struct state_query *q = &op->query;
@@ -117,7 +117,7 @@ static int consider(struct run *r, const struct state_op *op, struct kv_item *it
 
 /* For a read at an earlier revision: offers the version that this later change has replaced to the
  * result, and undoes the change's effect on `step->count`. */
-static int consider_replaced(struct run *r, const struct state_op *op, const struct span *page,
+static int consider_replaced(struct txn_run *r, const struct state_op *op, const struct span *page,
                              const struct change *change, struct answer_step *step)
 {
     const struct kv_item *item = change_key(change);
@@ -136,7 +136,7 @@ static int consider_replaced(struct run *r, const struct state_op *op, const str
 
 /* For a read at an earlier revision: finds the versions that later changes have replaced, in the
  * history or in this transaction. Returns 0, -RD_EFUTURE, -RD_ECOMPACTED or -RD_ETOO_LARGE. */
-static int find_replaced(struct run *r, const struct state_op *op, const struct span *page,
+static int find_replaced(struct txn_run *r, const struct state_op *op, const struct span *page,
                          struct answer_step *step)
 {
     const struct state *s = r->state;
@@ -180,7 +180,7 @@ static bool wants_only_oldest(const struct state_op *op)
 /* Returns the part of the span that has all keys which a limited read at an earlier revision may
  * return. It ends after one key more than the limit, counting the keys that existed then and still
  * do. */
-static struct span page_of(const struct run *r, const struct state_op *op)
+static struct span page_of(const struct txn_run *r, const struct state_op *op)
 {
     const struct state_query *q = &op->query;
     struct span page = SPAN_OF(op);
@@ -200,7 +200,7 @@ static struct span page_of(const struct run *r, const struct state_op *op)
 
 /* Adds the matching keys of the current map to the answer. When sorting by key, it stops one key
  * beyond the limit, which shows that there are more. */
-static int find_present(struct run *r, const struct state_op *op, const struct span *page,
+static int find_present(struct txn_run *r, const struct state_op *op, const struct span *page,
                         const struct answer_step *step)
 {
     const struct kv_map *map = &r->state->map;
@@ -227,7 +227,7 @@ static int find_present(struct run *r, const struct state_op *op, const struct s
 
 /* Reads a single key at the current revision. This is the most frequent read, and needs only one
  * search. */
-static int find_one(struct run *r, const struct state_op *op, struct answer_step *step)
+static int find_one(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     struct kv_item *item = kv_find(&r->state->map, op->key, op->key_size);
 
@@ -235,7 +235,7 @@ static int find_one(struct run *r, const struct state_op *op, struct answer_step
     return item ? consider(r, op, item, step, 0) : 0;
 }
 
-int range_run(struct run *r, const struct state_op *op, struct answer_step *step)
+int range_run(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     uint32_t first = step->first = keys_found(r);
 

@@ -8,7 +8,7 @@ uint64_t state_bytes(const struct state *s)
 
 /* ---- Changes that can be undone ---- */
 
-static void set_key(struct run *r, const struct state_op *op, struct kv_item *old,
+static void set_key(struct txn_run *r, const struct state_op *op, struct kv_item *old,
                     struct kv_item *item)
 {
     kv_replace(&r->state->map, old, item);
@@ -19,7 +19,7 @@ static void set_key(struct run *r, const struct state_op *op, struct kv_item *ol
     }
 }
 
-static void set_lease(struct run *r, struct state_lease lease)
+static void set_lease(struct txn_run *r, struct state_lease lease)
 {
     const struct state_lease *old = lease_find(&r->state->leases, lease.id);
 
@@ -28,7 +28,7 @@ static void set_lease(struct run *r, struct state_lease lease)
     lease_put(&r->state->leases, lease);
 }
 
-static void undo(struct run *r)
+static void undo(struct txn_run *r)
 {
     while (r->changes_count > 0) {
         const struct change *change = &r->changes[--r->changes_count];
@@ -44,7 +44,7 @@ static void undo(struct run *r)
 
 /* ---- Operations: each returns 0, or the negative code that refuses the transaction ---- */
 
-static int run_put(struct run *r, const struct state_op *op, struct answer_step *step)
+static int run_put(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     const struct state *s = r->state;
     struct kv_item *old = kv_find(&s->map, op->key, op->key_size);
@@ -77,7 +77,7 @@ static int run_put(struct run *r, const struct state_op *op, struct answer_step 
 }
 
 /* Deletes the keys of the operation's span or lease, from `item` on. */
-static int delete_from(struct run *r, const struct state_op *op, struct kv_item *item,
+static int delete_from(struct txn_run *r, const struct state_op *op, struct kv_item *item,
                        struct answer_step *step)
 {
     int code = 0;
@@ -99,12 +99,12 @@ static int delete_from(struct run *r, const struct state_op *op, struct kv_item 
     return op->flags & STATE_IN_PARTS ? 0 : -RD_ETOO_LARGE;
 }
 
-static int run_delete(struct run *r, const struct state_op *op, struct answer_step *step)
+static int run_delete(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     return delete_from(r, op, kv_first_in(&r->state->map, &SPAN_OF(op)), step);
 }
 
-static int run_grant(struct run *r, const struct state_op *op, struct answer_step *step)
+static int run_grant(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     (void)step;
     if (lease_find(&r->state->leases, op->lease)) {
@@ -115,7 +115,7 @@ static int run_grant(struct run *r, const struct state_op *op, struct answer_ste
     return 0;
 }
 
-static int run_revoke(struct run *r, const struct state_op *op, struct answer_step *step)
+static int run_revoke(struct txn_run *r, const struct state_op *op, struct answer_step *step)
 {
     const struct state_lease *found = lease_find(&r->state->leases, op->lease);
 
@@ -131,7 +131,7 @@ static int run_revoke(struct run *r, const struct state_op *op, struct answer_st
     return code;
 }
 
-typedef int operation(struct run *r, const struct state_op *op, struct answer_step *step);
+typedef int operation(struct txn_run *r, const struct state_op *op, struct answer_step *step);
 
 static operation *const operations[] = {
     [STATE_OP_PUT] = run_put,       [STATE_OP_DELETE] = run_delete,
@@ -144,12 +144,12 @@ static operation *const operations[] = {
 /* Runs the planned operations, and then checks the quota. Returns 0, or the negative code that
  * refuses the transaction. A transaction that does not make the state larger is allowed even above
  * the quota. */
-static int run_plan(struct run *r, uint64_t quota)
+static int run_plan(struct txn_run *r, uint64_t quota)
 {
     uint64_t before = state_bytes(r->state);
 
     for (uint32_t i = 0; i < r->plan_count; i++) {
-        struct planned *p = &r->plan[i];
+        struct planned_op *p = &r->plan[i];
         int code = operations[p->op.type] ? operations[p->op.type](r, &p->op, &p->step) : 0;
 
         if (code) {
@@ -161,7 +161,7 @@ static int run_plan(struct run *r, uint64_t quota)
     return after > quota && after > before ? run_refuse(r, -RD_ENO_SPACE, after) : 0;
 }
 
-void run_txn(struct run *r, const struct state_command *c, struct state_result *result,
+void run_txn(struct txn_run *r, const struct state_command *c, struct state_result *result,
              struct state_answer *answer)
 {
     uint32_t steps = answer ? answer->steps_count : 0;
@@ -181,7 +181,7 @@ void run_txn(struct run *r, const struct state_command *c, struct state_result *
     }
 }
 
-void run_free(struct run *r)
+void run_free(struct txn_run *r)
 {
     walk_done(&r->walk);
     mem_free(r->plan);

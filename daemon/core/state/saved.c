@@ -17,13 +17,13 @@ static const uint32_t SUMMARY_MARK = UINT32_MAX;
 
 /* ---- Writing ---- */
 
-struct writer {
+struct history_writer {
     struct buf *out;
     size_t sealed; /* the size after the last crc */
     uint32_t crc;
 };
 
-static void seal(struct writer *w)
+static void seal(struct history_writer *w)
 {
     w->crc = crc32c(w->crc, w->out->data + w->sealed, w->out->size - w->sealed);
     buf_put_u32(w->out, w->crc);
@@ -52,7 +52,7 @@ static void put_change(struct buf *out, const struct change *change)
 
 /* Writes one revision, whose changes end before the change number `*end`, and moves `*end` to its
  * first change. Returns false if the revision does not fit into `size_max`. */
-static bool put_revision(struct writer *w, const struct history *h, uint64_t revision,
+static bool put_revision(struct history_writer *w, const struct history *h, uint64_t revision,
                          uint64_t *end, size_t size_max)
 {
     uint64_t first = *end;
@@ -71,14 +71,14 @@ static bool put_revision(struct writer *w, const struct history *h, uint64_t rev
     return true;
 }
 
-static void put_summary(struct writer *w, const struct summary *summary)
+static void put_summary(struct history_writer *w, const struct summary *summary)
 {
     buf_put_u32(w->out, SUMMARY_MARK);
     summary_encode(summary, w->out);
     seal(w);
 }
 
-static void put_remains(struct writer *w, const struct history *h, const struct summary *summary,
+static void put_remains(struct history_writer *w, const struct history *h, const struct summary *summary,
                         uint64_t oldest)
 {
     struct remains r = history_remains(h, summary, oldest);
@@ -97,7 +97,7 @@ static void put_remains(struct writer *w, const struct history *h, const struct 
 }
 
 /* Writes the summary and the remains of the changes before the revision `oldest`. */
-static void put_rest(struct writer *w, const struct history *h, uint64_t oldest)
+static void put_rest(struct history_writer *w, const struct history *h, uint64_t oldest)
 {
     struct summary summary = summary_copy(&h->dropped);
 
@@ -109,10 +109,10 @@ static void put_rest(struct writer *w, const struct history *h, uint64_t oldest)
     summary_done(&summary);
 }
 
-static struct writer put_head(const struct state *s, const struct saved_owner *owner,
+static struct history_writer put_head(const struct state *s, const struct saved_owner *owner,
                               uint64_t compacted, struct buf *out)
 {
-    struct writer w = {.out = out, .sealed = out->size};
+    struct history_writer w = {.out = out, .sealed = out->size};
 
     buf_put_u8(out, FORMAT);
     buf_put(out, owner, sizeof *owner);
@@ -125,7 +125,7 @@ static struct writer put_head(const struct state *s, const struct saved_owner *o
 
 /* Writes revisions from the newest back to `oldest`, as far as they fit into `size_max`. Returns
  * the oldest revision that was written. */
-static uint64_t put_revisions(struct writer *w, const struct history *h, uint64_t oldest,
+static uint64_t put_revisions(struct history_writer *w, const struct history *h, uint64_t oldest,
                               size_t size_max)
 {
     uint64_t revision = h->newest, end = h->end;
@@ -145,7 +145,7 @@ void saved_encode(const struct state *s, const struct saved_owner *owner, size_t
     if (s->level < 2) {
         return;
     }
-    struct writer w = put_head(s, owner, h->compacted, out);
+    struct history_writer w = put_head(s, owner, h->compacted, out);
     const uint64_t oldest = put_revisions(&w, h, h->oldest, size_max);
 
     if (oldest <= h->newest) {
@@ -157,7 +157,7 @@ void saved_encode(const struct state *s, const struct saved_owner *owner, size_t
 
 /* ---- Reading ---- */
 
-struct reader {
+struct history_reader {
     const struct state *state;
     struct cursor in;
     const uint8_t *sealed; /* the byte after the last crc */
@@ -171,7 +171,7 @@ struct reader {
     bool is_at_remains;     /* everything before the remains was read intact */
 };
 
-static bool is_sealed(struct reader *r)
+static bool is_sealed(struct history_reader *r)
 {
     r->crc = crc32c(r->crc, r->sealed, (size_t)(r->in.data - r->sealed));
     bool is_equal = cursor_u32(&r->in) == r->crc;
@@ -195,7 +195,7 @@ static struct kv_item *take_version(struct cursor *in, struct state_kv *kv)
 /* Adds a decoded change to the reader's list, and takes over `before`. The version that the change
  * wrote is the one that the key's next change replaced, or else the one in the state. In the
  * remains that next change may be missing, and the version is then unknown. */
-static void keep_change(struct reader *r, const struct state_kv *key, struct kv_item *before,
+static void keep_change(struct history_reader *r, const struct state_kv *key, struct kv_item *before,
                         const uint64_t *after_hash)
 {
     struct kv_item *later = kv_find(&r->replaced, key->key, key->key_size), *after = NULL;
@@ -215,7 +215,7 @@ static void keep_change(struct reader *r, const struct state_kv *key, struct kv_
     }
 }
 
-static void take_change(struct reader *r)
+static void take_change(struct history_reader *r)
 {
     uint8_t flags = cursor_u8(&r->in);
     struct state_kv kv = {.key_size = cursor_u16(&r->in)};
@@ -237,7 +237,7 @@ static void take_change(struct reader *r)
     }
 }
 
-static void take_summary(struct reader *r)
+static void take_summary(struct history_reader *r)
 {
     r->summary = summary_decode(&r->in);
     r->is_at_remains = is_sealed(r);
@@ -248,7 +248,7 @@ static void take_summary(struct reader *r)
 
 /* Reads one revision. Returns false, and keeps none of its changes, if it is damaged. Also returns
  * false if the summary comes instead, which is then read. */
-static bool take_revision(struct reader *r)
+static bool take_revision(struct history_reader *r)
 {
     uint32_t kept = r->count, left = cursor_u32(&r->in);
 
@@ -268,7 +268,7 @@ static bool take_revision(struct reader *r)
     return false;
 }
 
-static const char *take_head(struct reader *r, const struct saved_owner *owner, uint64_t *compacted)
+static const char *take_head(struct history_reader *r, const struct saved_owner *owner, uint64_t *compacted)
 {
     uint8_t format = cursor_u8(&r->in);
     const uint8_t *written_by = cursor_bytes(&r->in, sizeof *owner);
@@ -287,7 +287,7 @@ static const char *take_head(struct reader *r, const struct saved_owner *owner, 
 
 /* Reads revisions from about `bytes` of input. Returns true if all are read, or false if there may
  * be more. */
-static bool take_revisions(struct reader *r, size_t bytes)
+static bool take_revisions(struct history_reader *r, size_t bytes)
 {
     for (const size_t left = r->in.left; left - r->in.left < bytes; r->revision--) {
         if (r->revision == 0 || !take_revision(r)) {
@@ -297,7 +297,7 @@ static bool take_revisions(struct reader *r, size_t bytes)
     return false;
 }
 
-static const char *check_revisions(const struct reader *r)
+static const char *check_revisions(const struct history_reader *r)
 {
     uint64_t newest = r->state->revision;
 
@@ -317,7 +317,7 @@ static struct summary summary_of_rest(const struct history *h, uint64_t oldest)
 
 /* Resets the state's history to begin with the oldest revision that was read. The checkpoint's
  * remains are kept, in case the saved bytes have lost theirs. */
-static void begin_history(struct state *s, const struct reader *r, uint64_t compacted)
+static void begin_history(struct state *s, const struct history_reader *r, uint64_t compacted)
 {
     struct history *h = s->history;
     const struct summary summary =
@@ -332,7 +332,7 @@ static void begin_history(struct state *s, const struct reader *r, uint64_t comp
 
 /* Moves decoded changes into the state's history, oldest first, up to the equivalent of `bytes`.
  * Returns true if none is left. */
-static bool use_changes(struct state *s, struct reader *r, size_t bytes)
+static bool use_changes(struct state *s, struct history_reader *r, size_t bytes)
 {
     enum { CHANGE_BYTES = 16 }; /* about the encoded size of the smallest change */
 
@@ -345,7 +345,7 @@ static bool use_changes(struct state *s, struct reader *r, size_t bytes)
     return r->count == 0;
 }
 
-static void take_remains(struct history *h, struct reader *r)
+static void take_remains(struct history *h, struct history_reader *r)
 {
     for (uint64_t later = r->revision + 1; r->is_at_remains; later = r->revision) {
         r->revision = cursor_u64(&r->in);
@@ -361,9 +361,9 @@ static void take_remains(struct history *h, struct reader *r)
     }
 }
 
-struct saved_taking {
+struct saved_restore_job {
     struct state *state;
-    struct reader reader;
+    struct history_reader reader;
     uint64_t compacted;
     /* The bytes are known to be from this state or a later one. Then their remains are true even if they
      * lack the revision of the state. */
@@ -372,20 +372,20 @@ struct saved_taking {
     const char *why;    /* why the bytes cannot be used; NULL if they can */
 };
 
-static struct saved_taking *begin_taking(struct state *s, const struct saved_owner *owner,
+static struct saved_restore_job *begin_taking(struct state *s, const struct saved_owner *owner,
                                          struct cursor in, bool is_related)
 {
-    struct saved_taking *t = mem_alloc(sizeof *t);
+    struct saved_restore_job *t = mem_alloc(sizeof *t);
 
-    *t = (struct saved_taking){
+    *t = (struct saved_restore_job){
         .state = s, .reader = {.state = s, .in = in, .sealed = in.data}, .is_related = is_related};
     t->why = take_head(&t->reader, owner, &t->compacted);
     return t;
 }
 
-bool saved_take_step(struct saved_taking *t, size_t bytes)
+bool saved_take_step(struct saved_restore_job *t, size_t bytes)
 {
-    struct reader *r = &t->reader;
+    struct history_reader *r = &t->reader;
 
     if (!t->why && !t->has_revisions) {
         t->has_revisions = take_revisions(r, bytes);
@@ -406,12 +406,12 @@ bool saved_take_step(struct saved_taking *t, size_t bytes)
     return true;
 }
 
-void saved_take_free(struct saved_taking *t)
+void saved_take_free(struct saved_restore_job *t)
 {
     if (!t) {
         return;
     }
-    struct reader *r = &t->reader;
+    struct history_reader *r = &t->reader;
 
     kv_map_done(&r->replaced);
     summary_done(&r->summary);
@@ -422,7 +422,7 @@ void saved_take_free(struct saved_taking *t)
     mem_free(t);
 }
 
-static const char *take_at_once(struct saved_taking *t)
+static const char *take_at_once(struct saved_restore_job *t)
 {
     (void)saved_take_step(t, SIZE_MAX);
     const char *why = t->why;
@@ -442,9 +442,9 @@ const char *saved_load(struct state *s, const struct saved_owner *owner, const v
 /* Writes the beginning of the history in a checkpoint or a snapshot: the summary of earlier
  * revisions, and the head. The head records no compaction, because that concerns only this process
  * and its clean stop. */
-static struct writer put_summary_and_head(const struct state *s, struct buf *out)
+static struct history_writer put_summary_and_head(const struct state *s, struct buf *out)
 {
-    struct writer w = {.out = out, .sealed = out->size};
+    struct history_writer w = {.out = out, .sealed = out->size};
 
     buf_put_u64(out, s->revision);
     buf_put_u64(out, s->map.digest);
@@ -458,7 +458,7 @@ void saved_for_checkpoint(const struct state *s, struct buf *out)
     const struct history *h = s->history;
 
     if (s->level > 1) {
-        struct writer w = put_summary_and_head(s, out);
+        struct history_writer w = put_summary_and_head(s, out);
 
         (void)put_revisions(&w, h, h->newest, out->size + SAVED_NEWEST_MAX);
         put_summary(&w, &(struct summary){0});
@@ -471,17 +471,17 @@ void saved_for_snapshot(const struct state *s, size_t size_max, struct buf *out)
     const struct history *h = s->history;
 
     if (s->level > 1) {
-        struct writer w = put_summary_and_head(s, out);
+        struct history_writer w = put_summary_and_head(s, out);
 
         put_rest(&w, h,
                  put_revisions(&w, h, h->oldest, size_max - SAVED_SUMMARY_MAX - SAVED_REMAINS_MAX));
     }
 }
 
-struct saved_taking *saved_take_begin(struct state *s, const void *data, size_t size,
+struct saved_restore_job *saved_take_begin(struct state *s, const void *data, size_t size,
                                       bool may_be_later)
 {
-    struct reader r = {.in = cursor_over(data, size), .sealed = data};
+    struct history_reader r = {.in = cursor_over(data, size), .sealed = data};
     const uint64_t revision = cursor_u64(&r.in), digest = cursor_u64(&r.in);
     bool fits =
         revision == s->revision ? digest == s->map.digest : may_be_later && revision > s->revision;
@@ -500,7 +500,7 @@ struct saved_taking *saved_take_begin(struct state *s, const void *data, size_t 
 
 void saved_take(struct state *s, const void *data, size_t size, bool may_be_later)
 {
-    struct saved_taking *t = saved_take_begin(s, data, size, may_be_later);
+    struct saved_restore_job *t = saved_take_begin(s, data, size, may_be_later);
 
     if (t) {
         (void)take_at_once(t);

@@ -109,7 +109,7 @@ bool state_is_shed(const struct state *s)
 
 static void write_rows(const struct state *s, struct state_rows *rows)
 {
-    const struct run *r = s->run;
+    const struct txn_run *r = s->run;
 
     for (uint32_t i = 0; i < r->changes_count; i++) {
         const struct change *change = &r->changes[i];
@@ -154,7 +154,7 @@ static void record_deleted(struct state *s, struct state_rows *rows)
 
 static void make_revision(struct state *s, struct state_rows *rows)
 {
-    const struct run *r = s->run;
+    const struct txn_run *r = s->run;
 
     s->revision++;
     if (s->level < 2) {

@@ -12,18 +12,18 @@ static_assert(WORDS == 6, "cut_set() and mask_of() are written for this size");
 
 /* A key that is truncated or padded with zeros to SUMMARY_KEY_SIZE. Two keys keep their order, or
  * become equal. */
-struct cut {
+struct padded_key {
     uint64_t words[WORDS];
 };
 
-struct part {
-    struct cut prefix; /* zeros after `size` bytes */
+struct summary_part {
+    struct padded_key prefix; /* zeros after `size` bytes */
     uint64_t revision;
     uint8_t size;
 };
 
 struct summary_table {
-    struct part parts[SUMMARY_PARTS_MAX];
+    struct summary_part parts[SUMMARY_PARTS_MAX];
     /* Guesses that save the search: the number of a part, by a hash of the first `depth` bytes. */
     uint16_t hints[1 << HINT_BITS];
     uint8_t depth;
@@ -33,11 +33,11 @@ struct summary_table {
 
 /* Sets `*cut` to the key, truncated or padded with zeros. It uses overlapping copies of fixed
  * sizes, which are much cheaper than one copy of a variable size. */
-static inline void cut_set(struct cut *cut, const uint8_t *key, size_t size)
+static inline void cut_set(struct padded_key *cut, const uint8_t *key, size_t size)
 {
     uint8_t *to = (uint8_t *)cut;
 
-    *cut = (struct cut){0};
+    *cut = (struct padded_key){0};
     size = min_u64(size, sizeof *cut);
     if (size >= 16) {
         memcpy(to, key, 16);
@@ -51,26 +51,26 @@ static inline void cut_set(struct cut *cut, const uint8_t *key, size_t size)
     }
 }
 
-static struct cut cut_of(const uint8_t *key, size_t size)
+static struct padded_key cut_of(const uint8_t *key, size_t size)
 {
-    struct cut cut;
+    struct padded_key cut;
 
     cut_set(&cut, key, size);
     return cut;
 }
 
 /* Returns the mask that keeps the first `size` bytes of a key. */
-static inline struct cut mask_of(size_t size)
+static inline struct padded_key mask_of(size_t size)
 {
-    static const struct cut ones[2] = {
+    static const struct padded_key ones[2] = {
         {{UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX}}};
-    struct cut mask;
+    struct padded_key mask;
 
     memcpy(&mask, (const uint8_t *)ones + sizeof mask - size, sizeof mask);
     return mask;
 }
 
-static uint8_t common_size(const struct cut *a, const struct cut *b)
+static uint8_t common_size(const struct padded_key *a, const struct padded_key *b)
 {
     for (unsigned i = 0; i < WORDS; i++) {
         uint64_t differs = le64toh(a->words[i] ^ b->words[i]);
@@ -82,9 +82,9 @@ static uint8_t common_size(const struct cut *a, const struct cut *b)
     return SUMMARY_KEY_SIZE;
 }
 
-static inline bool part_has(const struct part *part, const struct cut *key)
+static inline bool part_has(const struct summary_part *part, const struct padded_key *key)
 {
-    const struct cut mask = mask_of(part->size);
+    const struct padded_key mask = mask_of(part->size);
     uint64_t differs = 0;
 
 #pragma GCC unroll 8
@@ -94,7 +94,7 @@ static inline bool part_has(const struct part *part, const struct cut *key)
     return differs == 0;
 }
 
-static bool is_below(const struct cut *a, const struct cut *b)
+static bool is_below(const struct padded_key *a, const struct padded_key *b)
 {
     for (unsigned i = 0; i < WORDS; i++) {
         if (a->words[i] != b->words[i]) {
@@ -127,7 +127,7 @@ struct summary summary_copy(const struct summary *s)
 }
 
 /* Returns the index of the part that covers the key, or else of the first part above the key. */
-static uint32_t seek(const struct summary *s, const struct cut *key)
+static uint32_t seek(const struct summary *s, const struct padded_key *key)
 {
     uint32_t low = 0, high = s->count;
 
@@ -143,7 +143,7 @@ static uint32_t seek(const struct summary *s, const struct cut *key)
     return low > 0 && part_has(&s->table->parts[low - 1], key) ? low - 1 : low;
 }
 
-static void absorb(struct part *part, const struct part *next, uint8_t common)
+static void absorb(struct summary_part *part, const struct summary_part *next, uint8_t common)
 {
     part->size = (uint8_t)min_u64(common, part->size);
     part->revision = max_u64(next->revision, part->revision);
@@ -177,9 +177,9 @@ static void merge(struct summary *s)
 }
 
 /* Returns the index of the part that covers the key, and adds such a part if there is none. */
-__attribute__((noinline)) static uint16_t place(struct summary *s, const struct cut *key)
+__attribute__((noinline)) static uint16_t place(struct summary *s, const struct padded_key *key)
 {
-    struct part *parts = s->table->parts;
+    struct summary_part *parts = s->table->parts;
 
     if (s->count == SUMMARY_PARTS_MAX) {
         merge(s);
@@ -188,14 +188,14 @@ __attribute__((noinline)) static uint16_t place(struct summary *s, const struct 
 
     if (at == s->count || !part_has(&parts[at], key)) {
         memmove(&parts[at + 1], &parts[at], (s->count++ - at) * sizeof *parts);
-        parts[at] = (struct part){.prefix = *key, .size = SUMMARY_KEY_SIZE};
+        parts[at] = (struct summary_part){.prefix = *key, .size = SUMMARY_KEY_SIZE};
     }
     return (uint16_t)at;
 }
 
-static uint16_t *hint_of(struct summary_table *t, const struct cut *key)
+static uint16_t *hint_of(struct summary_table *t, const struct padded_key *key)
 {
-    const struct cut mask = mask_of(t->depth);
+    const struct padded_key mask = mask_of(t->depth);
     uint64_t hash = 0;
 
 #pragma GCC unroll 8
@@ -207,7 +207,7 @@ static uint16_t *hint_of(struct summary_table *t, const struct cut *key)
 
 void summary_record(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision)
 {
-    struct cut cut;
+    struct padded_key cut;
 
     cut_set(&cut, key, key_size);
     if (!s->table) {
@@ -228,7 +228,7 @@ static uint32_t seek_end(const struct summary *s, const struct span *span)
         return s->count;
     }
     size_t size = span->end_size;
-    const struct cut end = size ? cut_of(span->end, size) : cut_of(span->key, span->key_size);
+    const struct padded_key end = size ? cut_of(span->end, size) : cut_of(span->key, span->key_size);
     /* Otherwise a key of the span may equal the span's end after truncation. */
     bool is_excluded = size > 0 && size <= SUMMARY_KEY_SIZE && span->end[size - 1] != 0;
     uint32_t at = seek(s, &end);
@@ -236,14 +236,14 @@ static uint32_t seek_end(const struct summary *s, const struct span *span)
     if (at == s->count) {
         return at;
     }
-    const struct part *part = &s->table->parts[at];
+    const struct summary_part *part = &s->table->parts[at];
 
     return at + (is_excluded ? is_below(&part->prefix, &end) : part_has(part, &end));
 }
 
 bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t revision)
 {
-    const struct cut first = cut_of(span->key, span->key_size);
+    const struct padded_key first = cut_of(span->key, span->key_size);
 
     for (uint32_t at = seek(s, &first), end = seek_end(s, span); at < end; at++) {
         if (s->table->parts[at].revision >= revision) {
@@ -286,7 +286,7 @@ void summary_encode(const struct summary *s, struct buf *out)
     buf_put_u64(out, s->since);
     buf_put_u16(out, (uint16_t)s->count);
     for (uint32_t i = 0; i < s->count; i++) {
-        const struct part *part = &s->table->parts[i];
+        const struct summary_part *part = &s->table->parts[i];
 
         buf_put_u8(out, part->size);
         buf_put(out, &part->prefix, part->size);
@@ -294,7 +294,7 @@ void summary_encode(const struct summary *s, struct buf *out)
     }
 }
 
-static bool follows(const struct part *before, const struct part *part)
+static bool follows(const struct summary_part *before, const struct summary_part *part)
 {
     return is_below(&before->prefix, &part->prefix) && !part_has(before, &part->prefix);
 }
@@ -309,11 +309,11 @@ struct summary summary_decode(struct cursor *in)
         uint8_t size = cursor_u8(in);
         const uint8_t *prefix = cursor_bytes(in, size);
         uint64_t revision = cursor_u64(in);
-        struct part *part = &s.table->parts[s.count];
+        struct summary_part *part = &s.table->parts[s.count];
 
         in->bad |= size > SUMMARY_KEY_SIZE;
         if (!in->bad) {
-            *part = (struct part){cut_of(prefix, size), revision, size};
+            *part = (struct summary_part){cut_of(prefix, size), revision, size};
             in->bad = s.count++ > 0 && !follows(part - 1, part);
         }
     }

@@ -28,7 +28,7 @@ enum {
     QUERY = 128
 };
 
-static const struct shape {
+static const struct op_shape {
     unsigned fields, flags;
     uint32_t value_max;
 } shapes[] = {
@@ -42,7 +42,7 @@ static const struct shape {
 };
 
 #define AT(field) offsetof(struct state_op, field)
-static const struct number {
+static const struct op_number_field {
     unsigned field;
     size_t at;
     uint64_t min, max;
@@ -56,7 +56,7 @@ static const struct number {
 };
 enum { NUMBERS = sizeof numbers / sizeof *numbers };
 
-static uint64_t number_get(const struct state_op *op, const struct number *number)
+static uint64_t number_get(const struct state_op *op, const struct op_number_field *number)
 {
     uint64_t value;
 
@@ -110,7 +110,7 @@ static int op_check(const struct state_op *op)
     if (op->type < STATE_OP_PUT || op->type > STATE_OP_TXN || op->flags & ~shapes[op->type].flags) {
         return -RD_EINVALID;
     }
-    const struct shape *shape = &shapes[op->type];
+    const struct op_shape *shape = &shapes[op->type];
     int err = shape->fields & KEY ? within(op->key_size, 1, STATE_KEY_MAX) : 0;
 
     if (err == 0 && shape->fields & END) {
@@ -120,7 +120,7 @@ static int op_check(const struct state_op *op)
         err = within(op->value_size, 0, shape->value_max);
     }
 #pragma GCC unroll 16
-    for (const struct number *n = numbers; n < numbers + NUMBERS; n++) {
+    for (const struct op_number_field *n = numbers; n < numbers + NUMBERS; n++) {
         err = !err && shape->fields & n->field ? within(number_get(op, n), n->min, n->max) : err;
     }
     return err;
@@ -219,7 +219,7 @@ static void op_encode(const struct state_op *op, bool is_version_2, struct buf *
         put_key(out, op->end, op->end_size);
     }
 #pragma GCC unroll 16
-    for (const struct number *n = numbers; n < numbers + NUMBERS; n++) {
+    for (const struct op_number_field *n = numbers; n < numbers + NUMBERS; n++) {
         if (fields & n->field) {
             buf_put_u64(out, number_get(op, n));
         }
@@ -322,7 +322,7 @@ static int op_decode(struct cursor *c, bool is_version_2, struct state_op *out)
         out->flags = cursor_u8(c);
         out->end = fields & END ? take_key(c, &out->end_size) : NULL;
 #pragma GCC unroll 16
-        for (const struct number *n = numbers; n < numbers + NUMBERS; n++) {
+        for (const struct op_number_field *n = numbers; n < numbers + NUMBERS; n++) {
             if (fields & n->field) {
                 uint64_t value = cursor_u64(c);
                 memcpy((uint8_t *)out + n->at, &value, sizeof value);

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "core/state/own.h"
 
-static const struct state_txn *descend(struct walk *w)
+static const struct state_txn *descend(struct txn_walk *w)
 {
     struct walk_level *level = &w->levels[w->depth++];
 
@@ -13,7 +13,7 @@ static const struct state_txn *descend(struct walk *w)
     return level->txn;
 }
 
-int walk_enter(struct walk *w, const void *data, size_t size, const struct state_txn **txn)
+int walk_enter(struct txn_walk *w, const void *data, size_t size, const struct state_txn **txn)
 {
     if (w->depth == STATE_DEPTH_MAX) {
         return -RD_ETOO_LARGE;
@@ -31,13 +31,13 @@ int walk_enter(struct walk *w, const void *data, size_t size, const struct state
     return 0;
 }
 
-const struct state_txn *walk_again(struct walk *w)
+const struct state_txn *walk_again(struct txn_walk *w)
 {
     w->depth = 0;
     return descend(w);
 }
 
-void walk_choose(struct walk *w, bool compares_hold)
+void walk_choose(struct txn_walk *w, bool compares_hold)
 {
     struct walk_level *level = &w->levels[w->depth - 1];
 
@@ -48,7 +48,7 @@ void walk_choose(struct walk *w, bool compares_hold)
     }
 }
 
-const struct state_op *walk_next(struct walk *w)
+const struct state_op *walk_next(struct txn_walk *w)
 {
     for (; w->depth > 0; w->depth--) {
         struct walk_level *level = &w->levels[w->depth - 1];
@@ -60,7 +60,7 @@ const struct state_op *walk_next(struct walk *w)
     return NULL;
 }
 
-void walk_done(struct walk *w)
+void walk_done(struct txn_walk *w)
 {
     for (uint32_t i = 0; i < STATE_DEPTH_MAX; i++) {
         if (w->levels[i].txn) {
@@ -69,7 +69,7 @@ void walk_done(struct walk *w)
     }
 }
 
-static int enter_counted(struct walk *w, const void *data, size_t size, uint32_t *elements)
+static int enter_counted(struct txn_walk *w, const void *data, size_t size, uint32_t *elements)
 {
     const struct state_txn *txn;
     int err = walk_enter(w, data, size, &txn);
@@ -111,7 +111,7 @@ static enum state_growth growth_by(const struct state_op *op, const struct state
                : STATE_GROWS_BY_KEY;
 }
 
-int walk_inspect(struct walk *w, const void *data, size_t size, struct state_txn_effects *out)
+int walk_inspect(struct txn_walk *w, const void *data, size_t size, struct state_txn_effects *out)
 {
     const struct state_op *op;
     uint32_t elements = 0;
@@ -142,7 +142,7 @@ int walk_inspect(struct walk *w, const void *data, size_t size, struct state_txn
 int state_txn_inspect(const void *data, size_t size, struct state_txn_effects *out)
 {
     struct state_txn outermost; /* most transactions have no other level */
-    struct walk w = {.levels[0].txn = &outermost};
+    struct txn_walk w = {.levels[0].txn = &outermost};
     int err = walk_inspect(&w, data, size, out);
 
     w.levels[0].txn = NULL;

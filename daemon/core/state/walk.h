@@ -7,7 +7,7 @@
 
 #include "core/state/txn.h"
 
-struct walk {
+struct txn_walk {
     uint32_t depth; /* levels in use; set it to 0 to begin again */
     struct walk_level {
         struct state_txn *txn;
@@ -17,10 +17,10 @@ struct walk {
 
 /* Decodes a transaction into `*txn` and descends into it, so that walk_next() returns the
  * operations of both its branches next. Returns 0 or a negative code. */
-int walk_enter(struct walk *w, const void *data, size_t size, const struct state_txn **txn);
-void walk_choose(struct walk *w, bool compares_hold); /* limits the current level to one branch */
-const struct state_op *walk_next(struct walk *w);     /* NULL: there are no more */
-void walk_done(struct walk *w);
+int walk_enter(struct txn_walk *w, const void *data, size_t size, const struct state_txn **txn);
+void walk_choose(struct txn_walk *w, bool compares_hold); /* limits the current level to one branch */
+const struct state_op *walk_next(struct txn_walk *w);     /* NULL: there are no more */
+void walk_done(struct txn_walk *w);
 
 enum {
     STATE_CANDIDATE_VALUE_MAX = 4096, /* bytes; with a longer value it counts as another key */
@@ -49,7 +49,7 @@ struct state_txn_effects { /* what a transaction may do, in any branch */
 int state_txn_inspect(const void *data, size_t size, struct state_txn_effects *out);
 /* Validates and describes a transaction like state_txn_inspect(), using the memory of `w`. After
  * success, walk_again() enters that transaction without decoding it again. */
-int walk_inspect(struct walk *w, const void *data, size_t size, struct state_txn_effects *out);
-const struct state_txn *walk_again(struct walk *w);
+int walk_inspect(struct txn_walk *w, const void *data, size_t size, struct state_txn_effects *out);
+const struct state_txn *walk_again(struct txn_walk *w);
 
 #endif

@@ -10,7 +10,7 @@
 
 TAILQ_HEAD(watch_queue, watch);
 
-struct group {                      /* the watches with equal spans */
+struct watch_group {                      /* the watches with equal spans */
     struct span span;               /* first, so that the index finds the group */
     uint64_t quiet;                 /* no change from this number on is in the span */
     uint64_t last_put, last_delete; /* revisions */
@@ -24,7 +24,7 @@ struct watch {
     TAILQ_ENTRY(watch) link, all_link;
     struct watch_queue *queue; /* the group's idle ones, or the set's ready ones; NULL: taken */
     struct watch_set *set;
-    struct group *group;
+    struct watch_group *group;
     uint64_t token;
     bool no_puts, no_deletes, needs_deleted;
     bool is_lost;        /* it lost its position in a move to another history */
@@ -58,7 +58,7 @@ static bool is_idle(const struct watch *w)
     return w->queue == &w->group->idle;
 }
 
-static bool is_put(const struct group *g, const struct change *change)
+static bool is_put(const struct watch_group *g, const struct change *change)
 {
     return g->is_lock_queue ? candidate_prefix_size(change->after) > 0 : change->after != NULL;
 }
@@ -79,9 +79,9 @@ static bool passes_filters(const struct watch *w, const struct change *change)
 
 /* ---- Opening and closing ---- */
 
-static struct group *group_new(struct watch_set *set, const struct span *span, bool is_lock_queue)
+static struct watch_group *group_new(struct watch_set *set, const struct span *span, bool is_lock_queue)
 {
-    struct group *g = mem_zalloc(sizeof *g + span->key_size + span->end_size);
+    struct watch_group *g = mem_zalloc(sizeof *g + span->key_size + span->end_size);
 
     memcpy(g->bytes, span->key, span->key_size);
     if (span->end_size) {
@@ -110,10 +110,10 @@ static bool is_counted(const struct span *span)
     return !own_is_key(span->key, span->key_size);
 }
 
-struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish)
+struct watch *watch_open(struct watch_set *set, const struct watch_options *wish)
 {
     rd_assert(set->history->newest > 0);
-    struct group *g = (void *)span_index_find(&set->groups[wish->is_lock_queue], wish->span);
+    struct watch_group *g = (void *)span_index_find(&set->groups[wish->is_lock_queue], wish->span);
     struct watch *w = mem_alloc(sizeof *w);
 
     *w = (struct watch){.set = set,
@@ -479,7 +479,7 @@ void watch_set_free(struct watch_set *set)
 static void wake(void *arg, struct span *span)
 {
     struct watch_set *set = arg;
-    struct group *g = (void *)span;
+    struct watch_group *g = (void *)span;
     const struct change *change = history_at(set->history, set->history->end - 1);
     uint64_t *last = is_put(g, change) ? &g->last_put : &g->last_delete;
 

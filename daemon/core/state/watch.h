@@ -20,7 +20,7 @@
 
 struct watch;
 
-struct watch_wish {
+struct watch_options {
     struct span span; /* is copied */
     uint64_t start;   /* the first revision, which may be in the future; 0: the next one */
     bool no_puts, no_deletes;
@@ -35,7 +35,7 @@ struct watch_wish {
 
 /* Opens a watch and returns it. This cannot fail: if `start` is too old, watch_read() returns
  * WATCH_CANCELLED. */
-struct watch *watch_open(struct watch_set *set, const struct watch_wish *wish);
+struct watch *watch_open(struct watch_set *set, const struct watch_options *wish);
 void watch_close(struct watch *w); /* NULL is allowed */
 uint32_t watch_count(const struct watch_set *set);
 

@@ -10,14 +10,14 @@
 
 /* ---- The hosts of one lock ---- */
 
-struct reading {
+struct hosts_reading {
     struct lock_hosts *hosts;
     uint32_t notes, members_count;
     uint32_t members[2 * LOCK_HOSTS_MAX + 1]; /* those in the queue, and those seen outside */
 };
 
 /* Adds a member to those seen for this lock. Returns false if it was seen already. */
-static bool add_member(struct reading *r, uint32_t member)
+static bool add_member(struct hosts_reading *r, uint32_t member)
 {
     for (uint32_t i = 0; i < r->members_count; i++) {
         if (r->members[i] == member) {
@@ -35,7 +35,7 @@ static void add_unready(struct lock_hosts *h, struct lock_unready unready)
     }
 }
 
-static void add_waiting(struct reading *r, const struct status_record *n, uint64_t lease, uint32_t obstacles,
+static void add_waiting(struct hosts_reading *r, const struct status_record *n, uint64_t lease, uint32_t obstacles,
                         struct lock_unready host)
 {
     const struct standby_words words = standby_words_of(obstacles);
@@ -69,7 +69,7 @@ static bool takes_over(const struct status_record *n, uint32_t obstacles, const 
            !obstacles && !(of_holder->flags & CANDIDATE_PREFERRED);
 }
 
-static void read_queue(const struct node *node, mono_ms now, struct cursor name, struct reading *r)
+static void read_queue(const struct node *node, mono_ms now, struct cursor name, struct hosts_reading *r)
 {
     const struct state *state = node_state(node);
     struct standby_facts facts = standby_facts_of(node, now);
@@ -100,7 +100,7 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
 
 /* Lists a host that has lost the lock but cannot stop its work, whatever else its member does. It
  * is listed only once, although a host that has restarted has two such status records. */
-static void add_leftover(struct reading *r, const struct status_record *n)
+static void add_leftover(struct hosts_reading *r, const struct status_record *n)
 {
     static const char stuck[] = "stuck";
     struct lock_hosts *h = r->hosts;
@@ -120,7 +120,7 @@ static void add_leftover(struct reading *r, const struct status_record *n)
  * moment, each with a status record. */
 static bool read_status_record(void *reading, const struct status_record *n)
 {
-    struct reading *r = reading;
+    struct hosts_reading *r = reading;
     const struct lock_unready drained = {.state = "drained", .member = n->member};
     const struct lock_unready out = {"out", n->member, 0, n->why, n->public_why};
     const bool is_only_paused = (n->flags & (CANDIDATE_PAUSED | CANDIDATE_DRAINED)) == CANDIDATE_PAUSED;
@@ -148,7 +148,7 @@ void lock_hosts_read(const struct node *node, mono_ms now, struct cursor name,
                      struct lock_hosts *out)
 {
     const struct state *state = node_state(node);
-    struct reading r = {.hosts = out};
+    struct hosts_reading r = {.hosts = out};
 
     *out = (struct lock_hosts){.queue = state_lock_queue(state, name.data, name.left)};
     if (out->queue.length) {
@@ -162,7 +162,7 @@ void lock_hosts_read(const struct node *node, mono_ms now, struct cursor name,
 
 /* ---- All locks ---- */
 
-struct search {
+struct lock_scan_state {
     const struct node *node;
     mono_ms now;
     uint64_t now_ms; /* wall clock */
@@ -179,7 +179,7 @@ static bool find_status_record(void *is_found, const struct status_record *n)
 
 /* Returns the facts of one lock, and adds the work done to `steps`. Every status request scans all
  * locks, so the queue is not walked if the lock has no status record. */
-static struct lock_facts facts_of(const struct search *s, struct cursor name,
+static struct lock_facts facts_of(const struct lock_scan_state *s, struct cursor name,
                                   const struct lock_record *r, uint32_t *steps)
 {
     const struct state *state = node_state(s->node);
@@ -222,7 +222,7 @@ struct lock_facts lock_scan_one(const struct node *node, mono_ms now, uint64_t n
 {
     const struct lock_record *r = lock_history_find(node_lock_history(node), name.data, name.left);
 
-    return facts_of(&(struct search){.node = node, .now = now, .now_ms = now_ms}, name,
+    return facts_of(&(struct lock_scan_state){.node = node, .now = now, .now_ms = now_ms}, name,
                     r && r->log ? r : NULL, &(uint32_t){0});
 }
 
@@ -243,7 +243,7 @@ static void insert(struct lock_scan *all, const struct lock_facts *f)
     all->locks[at] = *f;
 }
 
-static void add_lock(const struct search *s, struct cursor name, const struct lock_record *r)
+static void add_lock(const struct lock_scan_state *s, struct cursor name, const struct lock_record *r)
 {
     struct lock_scan *all = s->scan;
     const struct lock_facts f = facts_of(s, name, r, &all->steps);
@@ -259,7 +259,7 @@ static void add_lock(const struct search *s, struct cursor name, const struct lo
     }
 }
 
-static void add_unless_logged(const struct search *s, struct cursor name)
+static void add_unless_logged(const struct lock_scan_state *s, struct cursor name)
 {
     const struct lock_record *r =
         lock_history_find(node_lock_history(s->node), name.data, name.left);
@@ -271,7 +271,7 @@ static void add_unless_logged(const struct search *s, struct cursor name)
 
 static bool add_paused_lock(void *search, const struct pause *p)
 {
-    const struct search *s = search;
+    const struct lock_scan_state *s = search;
 
     add_unless_logged(s, p->name);
     return s->scan->count < LOCK_SCAN_MAX - 1; /* the first status record needs a slot */
@@ -279,7 +279,7 @@ static bool add_paused_lock(void *search, const struct pause *p)
 
 static bool add_noted_lock(void *search, const struct status_record *n)
 {
-    struct search *s = search;
+    struct lock_scan_state *s = search;
 
     if (n->flags & (CANDIDATE_SERVICE | CANDIDATE_OUTSIDE | CANDIDATE_STUCK | CANDIDATE_STOPPING) &&
         by_name(n->name, s->last)) {
@@ -295,7 +295,7 @@ void lock_scan_all(const struct node *node, mono_ms now, uint64_t now_ms,
                       struct lock_scan *out)
 {
     const struct lock_history *h = node_lock_history(node);
-    struct search s = {
+    struct lock_scan_state s = {
         .node = node, .now = now, .now_ms = now_ms, .scan = out, .last = cursor_over("", 0)};
 
     *out = (struct lock_scan){0};

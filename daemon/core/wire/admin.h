@@ -44,14 +44,14 @@ enum { ADMIN_TAGS_MAX = 8 };
 
 /* The revisions that an HTTP If-Match or If-None-Match header lists. They are not sent over the
  * admin socket. */
-struct admin_tags {
+struct admin_etags {
     bool is_given, is_any; /* is_any: the header matches every revision */
     uint8_t count;
     uint64_t revisions[ADMIN_TAGS_MAX];
 };
 
 struct admin_conditions {
-    struct admin_tags match, none_match;
+    struct admin_etags match, none_match;
 };
 
 struct admin_request {

@@ -115,7 +115,7 @@ static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding
 {
     to->id = from->id;
     to->store = field_copy_uuid(&from->store);
-    to->seen = (struct peer_memory){.process = from->seen_process,
+    to->seen = (struct peer_promises){.process = from->seen_process,
                                     .term = from->seen_term,
                                     .index = from->seen_index,
                                     .log_term = from->seen_log_term,

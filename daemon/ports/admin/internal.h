@@ -56,7 +56,7 @@ struct admin_conn {
     int fd;
     struct event *read_event, *write_event;
     struct credentials who;
-    struct origin origin;
+    struct client_origin origin;
     bool may_change;
     bool is_overflow;
     bool has_spoken; /* raftd has received data on this connection */
@@ -96,7 +96,7 @@ struct admin_counts {
     uint32_t residents, overflow;
 };
 
-struct admin_places {
+struct admin_admission {
     struct client_limit limits[ADMIN_LIMITS];
     const char *advice;              /* tells the operator how to allow more sidecars */
     uint64_t descriptors;            /* client_limit_descriptors() */
@@ -113,7 +113,7 @@ struct admin {
     bool draining;
     struct unix_socket_file file;
     LIST_HEAD(, admin_conn) conns, stalled, doomed;
-    struct admin_places places;
+    struct admin_admission places;
     TAILQ_HEAD(, admin_conn) dirty;
     /* connections with buffered requests, in the order of service */
     TAILQ_HEAD(, admin_conn) queue;

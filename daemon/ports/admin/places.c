@@ -31,7 +31,7 @@ uint32_t admin_watches_max(const struct admin_config *config)
 void places_init(struct admin *a, const struct admin_config *config)
 {
     static const char raise[] = "raise [admin] max_sidecars";
-    struct admin_places *p = &a->places;
+    struct admin_admission *p = &a->places;
     const uint32_t most = sidecars_max(config);
 
     TAILQ_INIT(&p->overflow);
@@ -111,7 +111,7 @@ static uint64_t share_of(const struct admin_conn *c, enum admin_limit limit)
  * use the rest. */
 static bool lacks_descriptors(const struct admin_conn *c)
 {
-    const struct admin_places *p = &c->admin->places;
+    const struct admin_admission *p = &c->admin->places;
 
     return (uint64_t)c->fd >= p->descriptors && p->all.residents >= ADMIN_SIDECARS_SURE;
 }
@@ -142,7 +142,7 @@ void admission_record_request(struct admin_conn *c, bool renews)
 
 void places_refuse_sidecar(struct admin_conn *c, uint64_t id)
 {
-    struct admin_places *p = &c->admin->places;
+    struct admin_admission *p = &c->admin->places;
     const bool is_user = user_is_full(c);
     const enum admin_limit limit = is_user ? ADMIN_LIMIT_USER : ADMIN_LIMIT_SIDECARS;
     const bool has_no_descriptor = !is_user && p->all.residents < share_of(c, limit);

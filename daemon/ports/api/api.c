@@ -341,7 +341,7 @@ void api_take(struct api *a)
     }
     exchanges_send(&a->shared);
     for (enum lane lane = 0; lane < frontend_lanes(a->shared.frontend); lane++) {
-        struct share share = {0};
+        struct turn_share share = {0};
 
         while (!TAILQ_EMPTY(&a->fresh[lane]) && share_take(a->shared.calls, &share)) {
             gateway_serve(take_first(&a->fresh[lane]));

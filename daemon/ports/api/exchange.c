@@ -83,7 +83,7 @@ void exchange_introduce(struct call *call, struct http_conn *c, struct owners *o
     call->connection = (uint32_t)http_socket(c);
     call->is_overflow = !http_admits(c, method_lane(call->method) == LANE_URGENT);
     if (owners_has_list(owners)) {
-        owners_check_listed(owners, call, http_connection_memory(c, sizeof(struct origin)),
+        owners_check_listed(owners, call, http_connection_memory(c, sizeof(struct client_origin)),
                             http_socket(c));
     }
 }
@@ -265,7 +265,7 @@ static void send_more(struct exchange *x)
  * the list, and is skipped there because its connection is full. */
 void exchanges_send(struct exchange_shared *shared)
 {
-    struct share share = {0};
+    struct turn_share share = {0};
 
     for (struct exchange *x = TAILQ_FIRST(&shared->sending), *next; x; x = next) {
         next = TAILQ_NEXT(x, link);

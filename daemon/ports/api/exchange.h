@@ -97,13 +97,13 @@ const char *v1_error_name(int code);
 int headers_read(struct http_request *r, struct admin_request *conditional, struct buf *why);
 
 /* probes.c: one of the paths that etcd has for health checks and metrics scrapers. */
-struct probe {
+struct health_path {
     const char *path;
     bool is_public;                                           /* needs no credentials */
     void (*put)(struct exchange *x, const struct user *user); /* sets status, type and body */
 };
 /* Returns the health or metrics path that the request asks for, or NULL if it has another path. */
-const struct probe *probe_find(const struct http_request *r);
+const struct health_path *probe_find(const struct http_request *r);
 
 /* gateway.c */
 /* Finds the etcd method of the request's path, and stores it in the exchange. Returns the lane in

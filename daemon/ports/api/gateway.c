@@ -85,7 +85,7 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
  * User-Agent. */
 static bool is_from_browser(const struct http_request *r)
 {
-    const struct probe *probe = probe_find(r);
+    const struct health_path *probe = probe_find(r);
     bool reads_by_get = after(V2_KEYS, http_path(r)) || after(V1_PATHS, http_path(r)) ||
                         (probe && !probe->is_public);
 
@@ -207,7 +207,7 @@ static void serve_etcd(struct exchange *x)
     }
 }
 
-static void send_probe(struct exchange *x, const struct probe *probe, const struct user *user)
+static void send_probe(struct exchange *x, const struct health_path *probe, const struct user *user)
 {
     probe->put(x, user);
     if (probe->is_public || exchange_fits(x, x->body->size)) {
@@ -223,7 +223,7 @@ static void send_probe(struct exchange *x, const struct probe *probe, const stru
  * /v1/, which a scraper understands, and not the 400 of etcd's calls. */
 static void serve_probe(struct exchange *x)
 {
-    const struct probe *probe = probe_find(x->request);
+    const struct health_path *probe = probe_find(x->request);
     const struct user *user = NULL;
 
     if (!probe) {

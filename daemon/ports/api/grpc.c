@@ -6,7 +6,7 @@
 enum { SWEEP_MS = 100 };
 
 /* A turn may end more streams than it begins, so that a client that reconnects finds room. */
-static const struct share share_of_ends = {.more_steps = 3 * SHARE_STEPS};
+static const struct turn_share share_of_ends = {.more_steps = 3 * SHARE_STEPS};
 
 struct grpc *grpc_open(const struct grpc_config *config)
 {
@@ -42,20 +42,20 @@ void grpc_close(struct grpc *g)
 
 void grpc_take(struct grpc *g)
 {
-    struct share ends = share_of_ends;
+    struct turn_share ends = share_of_ends;
 
     while (!TAILQ_EMPTY(&g->closing) && share_take(g->calls, &ends)) {
         session_close_next(TAILQ_FIRST(&g->closing));
     }
     for (enum lane lane = 0; lane < LANES; lane++) {
-        struct share share = {0};
+        struct turn_share share = {0};
 
         while (!TAILQ_EMPTY(&g->unread[lane]) && share_take(g->calls, &share)) {
             session_read(TAILQ_FIRST(&g->unread[lane]));
         }
     }
     for (enum lane lane = 0; lane < frontend_lanes(g->config.frontend); lane++) {
-        struct share share = {0};
+        struct turn_share share = {0};
         struct rpc *r;
 
         while ((r = TAILQ_FIRST(&g->ready[lane])) != NULL && share_take(g->calls, &share)) {
@@ -120,7 +120,7 @@ static void reset_slow_reader(struct rpc *r)
 
 /* Ends the rpc with `end` if the turn's share `ends` allows it. Otherwise the next turn sweeps
  * again. */
-static void end_within(struct share *ends, struct rpc *r, void (*end)(struct rpc *r))
+static void end_within(struct turn_share *ends, struct rpc *r, void (*end)(struct rpc *r))
 {
     struct grpc *g = r->session->grpc;
 
@@ -133,7 +133,7 @@ static void end_within(struct share *ends, struct rpc *r, void (*end)(struct rpc
 
 /* Ends the rpc if its deadline has passed or its client is too slow. Returns true if later sweeps
  * have to check it, because it waits for its client or its deadline. */
-static bool sweep_rpc(struct rpc *r, struct share *ends)
+static bool sweep_rpc(struct rpc *r, struct turn_share *ends)
 {
     const struct grpc *g = r->session->grpc;
     bool is_stopping = g->config.frontend->is_draining;
@@ -153,24 +153,24 @@ static bool sweep_rpc(struct rpc *r, struct share *ends)
 /* Checks the time limits of a session's rpcs, and advances its shutdown. A removed node sends all
  * clients away, because clients spread their calls over all members that accept connections. A
  * session that waits for nothing is not swept until it is used again. */
-static void sweep(struct session *s, struct share *ends)
+static void sweep(struct session *s, struct turn_share *ends)
 {
     struct grpc *g = s->grpc;
     struct rpc *r;
     bool waits = false;
 
-    if (g->is_removed && !s->farewell) {
-        s->farewell = NOTIFIED;
+    if (g->is_removed && !s->shutdown_phase) {
+        s->shutdown_phase = NOTIFIED;
         s->farewell_at = 0;
     }
-    if (g->calls->now >= s->farewell_at || (g->config.frontend->is_draining && !s->farewell)) {
+    if (g->calls->now >= s->farewell_at || (g->config.frontend->is_draining && !s->shutdown_phase)) {
         session_advance(s);
     }
     TAILQ_FOREACH (r, &s->streams, link) {
         waits |= sweep_rpc(r, ends);
     }
     s->has_sent = false;
-    session_time(s, waits || s->farewell == NOTIFIED);
+    session_time(s, waits || s->shutdown_phase == NOTIFIED);
     g->sweep_at = mono_earlier(g->sweep_at, s->farewell_at);
 }
 
@@ -188,7 +188,7 @@ void grpc_review(struct grpc *g)
 
 void grpc_turn(struct grpc *g)
 {
-    struct share ends = share_of_ends;
+    struct turn_share ends = share_of_ends;
 
     if (g->calls->tidied_at == g->calls->now) {
         heap_done(&g->heap);

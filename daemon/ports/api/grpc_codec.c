@@ -15,16 +15,16 @@ enum { VARINT_BITS = 7, VARINT_MORE = 0x80, TYPE_BITS = 3, HEADER_MAX = 16 };
 
 typedef const ProtobufCFieldDescriptor field;
 
-struct level { /* a message of which only some parts are encoded */
-    struct level *outer;
+struct encode_level { /* a message of which only some parts are encoded */
+    struct encode_level *outer;
     ProtobufCMessage *copy;
     field *next; /* the field of the next part, or an earlier field */
     size_t index;
 };
 
-struct walk {
+struct encode_walk {
     struct pool pool;
-    struct level *level;
+    struct encode_level *level;
     struct cursor then; /* the bytes that follow the parcel's `ready` */
     uint8_t piece[HEADER_MAX + GRPC_PIECE_MAX];
 };
@@ -62,14 +62,14 @@ static void remove_parts(ProtobufCMessage *m, field *f)
     }
 }
 
-static void enter(struct walk *w, const ProtobufCMessage *m)
+static void enter(struct encode_walk *w, const ProtobufCMessage *m)
 {
     field *fields = m->descriptor->fields;
-    struct level *level = pool_alloc(&w->pool, sizeof *level);
+    struct encode_level *level = pool_alloc(&w->pool, sizeof *level);
     ProtobufCMessage *bare = pool_dup(&w->pool, m, m->descriptor->sizeof_message);
 
     *level =
-        (struct level){w->level, pool_dup(&w->pool, m, m->descriptor->sizeof_message), fields, 0};
+        (struct encode_level){w->level, pool_dup(&w->pool, m, m->descriptor->sizeof_message), fields, 0};
     w->level = level;
     for (field *f = fields; f < fields + m->descriptor->n_fields; f++) {
         if (count_parts(bare, f) > 0) {
@@ -97,10 +97,10 @@ static uint8_t *put_header(uint8_t *to, field *f, size_t size)
 
 /* Moves to the next part to encode, and returns the nesting level that has it. Such a part exists
  * as long as bytes are left. */
-static struct level *advance(struct walk *w)
+static struct encode_level *advance(struct encode_walk *w)
 {
     for (;;) {
-        struct level *l = w->level;
+        struct encode_level *l = w->level;
 
         rd_assert(l);
         if (l->next == l->copy->descriptor->fields + l->copy->descriptor->n_fields) {
@@ -116,9 +116,9 @@ static struct level *advance(struct walk *w)
 
 /* Encodes the next part, or only its header if it is large, into `w->piece`. Returns the end of
  * these bytes. */
-static uint8_t *encode_part(struct walk *w)
+static uint8_t *encode_part(struct encode_walk *w)
 {
-    struct level *l = advance(w);
+    struct encode_level *l = advance(w);
     field *f = l->next;
     void *member = at(l->copy, f->offset);
     size_t index = l->index++;
@@ -141,7 +141,7 @@ static uint8_t *encode_part(struct walk *w)
     return end;
 }
 
-static struct cursor next_bytes(struct walk *w)
+static struct cursor next_bytes(struct encode_walk *w)
 {
     const struct cursor then = w->then;
 
@@ -149,15 +149,15 @@ static struct cursor next_bytes(struct walk *w)
     return then.left ? then : cursor_over(w->piece, (size_t)(encode_part(w) - w->piece));
 }
 
-struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
+struct grpc_outgoing *parcel_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
                           struct pool *parts)
 {
     size_t ready = GRPC_PREFIX + (size <= GRPC_PIECE_MAX ? size : 0);
-    struct parcel *p = heap_alloc(heap, sizeof *p + ready);
+    struct grpc_outgoing *p = heap_alloc(heap, sizeof *p + ready);
     uint8_t *bytes = (uint8_t *)(p + 1);
     uint32_t big_endian = htobe32(size);
 
-    *p = (struct parcel){.memory = sizeof *p + ready,
+    *p = (struct grpc_outgoing){.memory = sizeof *p + ready,
                          .left = (size_t)GRPC_PREFIX + size,
                          .ready = cursor_over(bytes, ready)};
     bytes[0] = 0;
@@ -175,7 +175,7 @@ struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, ui
     return p;
 }
 
-size_t parcel_read(struct parcel *p, uint8_t *to, size_t room)
+size_t parcel_read(struct grpc_outgoing *p, uint8_t *to, size_t room)
 {
     size_t wanted = min_u64(room, p->left);
 
@@ -188,7 +188,7 @@ size_t parcel_read(struct parcel *p, uint8_t *to, size_t room)
     return wanted;
 }
 
-void parcel_free(struct heap *heap, struct parcel *p)
+void parcel_free(struct heap *heap, struct grpc_outgoing *p)
 {
     if (p->walk) {
         pool_done(&p->walk->pool);

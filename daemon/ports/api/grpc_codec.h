@@ -1,4 +1,4 @@
-/* grpc_codec.h - encodes and decodes the messages of gRPC. A struct parcel is an outgoing message
+/* grpc_codec.h - encodes and decodes the messages of gRPC. A struct grpc_outgoing is an outgoing message
  * with its prefix. A large one is encoded only as far as it is read. Threads: that of the heap. */
 #ifndef RAFTD_PORTS_API_GRPC_CODEC_H
 #define RAFTD_PORTS_API_GRPC_CODEC_H
@@ -12,21 +12,21 @@ enum {
     GRPC_PIECE_MAX = 16 << 10, /* a larger message is encoded in pieces */
 };
 
-struct parcel {
-    STAILQ_ENTRY(parcel) link;
+struct grpc_outgoing {
+    STAILQ_ENTRY(grpc_outgoing) link;
     size_t memory;       /* bytes that it occupies, without the records */
     size_t left;         /* bytes that have not been read */
     struct cursor ready; /* the next bytes, which are already encoded */
-    struct walk *walk;   /* NULL if `ready` has the whole message */
+    struct encode_walk *walk;   /* NULL if `ready` has the whole message */
 };
 
 /* Creates an outgoing message whose packed size is `size`. A large message takes ownership of the
  * pool `parts`, which holds all of it but its outermost struct. */
-struct parcel *parcel_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
+struct grpc_outgoing *parcel_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
                           struct pool *parts);
 /* Copies up to `room` further bytes of the encoded message to `to`, and returns their number. */
-size_t parcel_read(struct parcel *p, uint8_t *to, size_t room);
-void parcel_free(struct heap *heap, struct parcel *p);
+size_t parcel_read(struct grpc_outgoing *p, uint8_t *to, size_t room);
+void parcel_free(struct heap *heap, struct grpc_outgoing *p);
 
 /* ---- Decodes a request of etcd.proto from untrusted bytes. Threads: any ---- */
 

@@ -23,7 +23,7 @@ enum {
 
 enum flow { FLOW_IN, FLOW_OUT, FLOWS }; /* memory for requests, and for answers */
 
-enum farewell { STAYS, NOTIFIED, TAKES_NO_MORE };
+enum shutdown_phase { STAYS, NOTIFIED, TAKES_NO_MORE };
 
 TAILQ_HEAD(rpcs, rpc);
 TAILQ_HEAD(sessions, session);
@@ -49,7 +49,7 @@ struct rpc {
     uint32_t requests; /* decoded requests that the engine has not freed */
     struct call *call; /* NULL before the call begins and after it ends */
 
-    STAILQ_HEAD(, parcel) out;
+    STAILQ_HEAD(, grpc_outgoing) out;
     uint64_t round; /* the first round in which it may send */
     bool has_headers;
     bool is_deferred;  /* nghttp2 does not ask it for data, because `out` was empty */
@@ -77,7 +77,7 @@ struct session {
     size_t memory[FLOWS];
     uint64_t round;
     struct rpcs postponed;
-    enum farewell farewell;
+    enum shutdown_phase shutdown_phase;
     mono_ms farewell_at; /* when it stops accepting calls, even if its ping is unanswered */
 };
 

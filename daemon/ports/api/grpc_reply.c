@@ -138,7 +138,7 @@ static void send_message(void *rpc, const void *message)
 
         rpc_refuse(r, &error);
     } else if (!r->has_status) {
-        struct parcel *p = parcel_new(&g->heap, message, (uint32_t)size, &g->calls->scratch);
+        struct grpc_outgoing *p = parcel_new(&g->heap, message, (uint32_t)size, &g->calls->scratch);
 
         STAILQ_INSERT_TAIL(&r->out, p, link);
         rpc_charge(r, FLOW_OUT, p->memory);

@@ -124,14 +124,14 @@ static void refuse_form(struct rpc *r)
     }
 }
 
-struct receipt { /* lies in a request's pool, to refund its memory when that is freed */
+struct request_charge { /* lies in a request's pool, to refund its memory when that is freed */
     struct rpc *rpc;
     size_t memory;
 };
 
 static void request_freed(void *receipt)
 {
-    const struct receipt *of = receipt;
+    const struct request_charge *of = receipt;
     struct rpc *r = of->rpc;
 
     r->requests--;
@@ -157,8 +157,8 @@ static void *take_request(struct rpc *r, struct pool *pool)
         rpc_refuse(r, &error);
         return NULL;
     }
-    struct receipt *receipt = pool_alloc(pool, sizeof *receipt);
-    *receipt = (struct receipt){r, REQUEST_MEMORY + pool->size};
+    struct request_charge *receipt = pool_alloc(pool, sizeof *receipt);
+    *receipt = (struct request_charge){r, REQUEST_MEMORY + pool->size};
     pool_defer(pool, request_freed, receipt);
     r->requests++;
     rpc_drop_input(r, size);

@@ -64,7 +64,7 @@ void rpc_drop_input(struct rpc *r, size_t size)
 
 void rpc_drop_output(struct rpc *r)
 {
-    struct parcel *p = STAILQ_FIRST(&r->out);
+    struct grpc_outgoing *p = STAILQ_FIRST(&r->out);
 
     STAILQ_REMOVE_HEAD(&r->out, link);
     rpc_refund(r, FLOW_OUT, p->memory);

@@ -19,15 +19,15 @@ static const uint8_t last_ping[8] = {'s', 't', 'o', 'p', 'p', 'i', 'n', 'g'};
  * and its answer comes after all calls that the client began before it saw the notice. */
 void session_advance(struct session *s)
 {
-    if (s->farewell == STAYS) {
+    if (s->shutdown_phase == STAYS) {
         (void)nghttp2_submit_shutdown_notice(s->h2);
-        s->farewell = NOTIFIED;
+        s->shutdown_phase = NOTIFIED;
         s->farewell_at = s->grpc->calls->now + GRPC_GOODBYE_MS;
     } else {
         (void)nghttp2_submit_goaway(s->h2, NGHTTP2_FLAG_NONE,
                                     nghttp2_session_get_last_proc_stream_id(s->h2),
                                     NGHTTP2_NO_ERROR, NULL, 0);
-        s->farewell = TAKES_NO_MORE;
+        s->shutdown_phase = TAKES_NO_MORE;
         s->farewell_at = UINT64_MAX;
     }
     session_wake(s);
@@ -95,7 +95,7 @@ static int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *sessi
             rpc_set_ready(r, true);
         }
     } else if (type == NGHTTP2_PING && frame->hd.flags & NGHTTP2_FLAG_ACK &&
-               s->farewell == NOTIFIED) {
+               s->shutdown_phase == NOTIFIED) {
         session_advance(s);
     }
     return 0;
@@ -109,7 +109,7 @@ static int on_frame_sent(nghttp2_session *h2, const nghttp2_frame *frame, void *
     const struct session *s = session;
     int32_t id = frame->hd.stream_id;
 
-    if (frame->hd.type == NGHTTP2_GOAWAY && s->farewell == NOTIFIED) {
+    if (frame->hd.type == NGHTTP2_GOAWAY && s->shutdown_phase == NOTIFIED) {
         (void)nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, last_ping);
     } else if (frame->hd.type == NGHTTP2_HEADERS && frame->hd.flags & NGHTTP2_FLAG_END_STREAM &&
                nghttp2_session_get_stream_remote_close(h2, id) == 0) {

@@ -36,7 +36,7 @@ static uint64_t revision_of(const char *tag, size_t size)
 /* Parses a list of ETags and adds them to `tags`, because several headers of one name form one
  * list. Returns NULL, or advice if there are too many. A weak tag counts only for If-None-Match
  * (RFC 9110, 13.1). Some clients put the * into quotes. */
-static const char *take_tags(const char *list, bool takes_weak, struct admin_tags *tags)
+static const char *take_tags(const char *list, bool takes_weak, struct admin_etags *tags)
 {
     tags->is_given = true;
     while (*(list += strspn(list, SEPARATORS))) {

@@ -14,7 +14,7 @@ typedef ProtobufCFieldDescriptor field;
 
 /* The state of the parser. Nested messages wait in a list until they are filled in, so nothing is
  * recursive. */
-struct reader {
+struct message_reader {
     struct pool *pool;
     struct pool work; /* temporary memory, which the messages do not keep */
     struct buf *why;
@@ -37,7 +37,7 @@ static char *text_of(struct pool *pool, const struct token *value)
     return memcpy(text, value->text, value->size);
 }
 
-static bool read_number(struct reader *r, const struct token *value, void *to)
+static bool read_number(struct message_reader *r, const struct token *value, void *to)
 {
     uint64_t number;
 
@@ -53,7 +53,7 @@ static bool read_number(struct reader *r, const struct token *value, void *to)
     return true;
 }
 
-static bool read_enum(struct reader *r, const field *f, const struct token *value, void *to)
+static bool read_enum(struct message_reader *r, const field *f, const struct token *value, void *to)
 {
     const ProtobufCEnumDescriptor *type = f->descriptor;
     const char *name = value->type == TOKEN_STRING ? text_of(&r->work, value) : NULL;
@@ -71,7 +71,7 @@ static bool read_enum(struct reader *r, const field *f, const struct token *valu
     return false;
 }
 
-static void *read_later(struct reader *r, const ProtobufCMessageDescriptor *type,
+static void *read_later(struct message_reader *r, const ProtobufCMessageDescriptor *type,
                         const struct token *object, uint32_t depth)
 {
     struct unread *u = pool_alloc(&r->work, sizeof *u);
@@ -81,7 +81,7 @@ static void *read_later(struct reader *r, const ProtobufCMessageDescriptor *type
     return u->message;
 }
 
-static bool read_value(struct reader *r, const field *f, const struct token *value, void *to)
+static bool read_value(struct message_reader *r, const field *f, const struct token *value, void *to)
 {
     ProtobufCBinaryData *bytes = to;
     const bool is_string = value->type == TOKEN_STRING;
@@ -132,7 +132,7 @@ static bool is_name_of(const field *f, const struct token *name)
     return *p == 0;
 }
 
-static bool read_field(struct reader *r, const field *f, const struct token *value, char *message)
+static bool read_field(struct message_reader *r, const field *f, const struct token *value, char *message)
 {
     size_t size = transcode_size_of(f);
 
@@ -159,7 +159,7 @@ static bool read_field(struct reader *r, const field *f, const struct token *val
 
 /* Fills one message from its JSON object, and returns 0 or a negative code. It reads in the order
  * of the message's fields, so the last field of a oneof wins. */
-static int read_fields(struct reader *r, const struct unread *u)
+static int read_fields(struct message_reader *r, const struct unread *u)
 {
     const ProtobufCMessageDescriptor *type = u->message->descriptor;
     const struct token *values[FIELDS_MAX] = {0}, *end = u->object + u->object->span;
@@ -191,7 +191,7 @@ static int read_fields(struct reader *r, const struct unread *u)
     return 0;
 }
 
-static int read_next(struct reader *r, struct scan *s, const ProtobufCMessageDescriptor *type,
+static int read_next(struct message_reader *r, struct json_scan *s, const ProtobufCMessageDescriptor *type,
                      void **out)
 {
     static const struct token empty = {.type = TOKEN_OBJECT, .span = 1};
@@ -221,8 +221,8 @@ static int read_next(struct reader *r, struct scan *s, const ProtobufCMessageDes
 int transcode_in(struct cursor text, const ProtobufCMessageDescriptor *type, uint32_t count_max,
                  struct messages *out, struct buf *why)
 {
-    struct reader r = {.pool = &out->pool, .work.spare = out->pool.spare, .why = why};
-    struct scan s = {.text = text, .pool = &r.work, .values_left = TRANSCODE_VALUES_MAX};
+    struct message_reader r = {.pool = &out->pool, .work.spare = out->pool.spare, .why = why};
+    struct json_scan s = {.text = text, .pool = &r.work, .values_left = TRANSCODE_VALUES_MAX};
     uint32_t capacity = 0;
     int code = 0;
 

@@ -7,24 +7,24 @@
 
 enum { FIRST_TOKENS = 24, HIGH_SURROGATE = 0xd800, LOW_SURROGATE = 0xdc00, SURROGATES = 0x400 };
 
-static bool fail(struct scan *s, const char *problem)
+static bool fail(struct json_scan *s, const char *problem)
 {
     s->problem = problem;
     return false;
 }
 
-static void skip(struct scan *s, size_t size)
+static void skip(struct json_scan *s, size_t size)
 {
     s->text.data += size;
     s->text.left -= size;
 }
 
-static uint8_t peek(const struct scan *s)
+static uint8_t peek(const struct json_scan *s)
 {
     return s->text.left ? *s->text.data : 0;
 }
 
-static bool take(struct scan *s, char c)
+static bool take(struct json_scan *s, char c)
 {
     bool is_there = peek(s) == (uint8_t)c;
 
@@ -34,7 +34,7 @@ static bool take(struct scan *s, char c)
     return is_there;
 }
 
-bool scan_has_more(struct scan *s)
+bool scan_has_more(struct json_scan *s)
 {
     while (peek(s) == ' ' || peek(s) == '\n' || peek(s) == '\r' || peek(s) == '\t') {
         skip(s, 1);
@@ -42,12 +42,12 @@ bool scan_has_more(struct scan *s)
     return s->text.left > 0;
 }
 
-static bool take_sign(struct scan *s, char c)
+static bool take_sign(struct json_scan *s, char c)
 {
     return scan_has_more(s) && take(s, c);
 }
 
-static bool add(struct scan *s, enum token_type type, const void *text, size_t size)
+static bool add(struct json_scan *s, enum token_type type, const void *text, size_t size)
 {
     if (s->count == s->capacity) {
         const struct token *old = s->tokens;
@@ -118,7 +118,7 @@ static size_t put_utf8(uint32_t c, uint8_t *to)
 
 /* Adds a string token with the escapes in `in` decoded, and returns false if one is invalid. The
  * result fits into the size of `in`, because no escape is shorter than its character. */
-static bool add_unescaped(struct scan *s, struct cursor in)
+static bool add_unescaped(struct json_scan *s, struct cursor in)
 {
     uint8_t *text = pool_alloc(s->pool, in.left);
     size_t size = 0;
@@ -138,7 +138,7 @@ static bool add_unescaped(struct scan *s, struct cursor in)
 
 /* Scans a string whose opening quote was already read, and adds its token. Returns false if it is
  * invalid. */
-static bool scan_string(struct scan *s)
+static bool scan_string(struct json_scan *s)
 {
     const uint8_t *begin = s->text.data;
     bool has_escapes = false;
@@ -164,7 +164,7 @@ static bool scan_string(struct scan *s)
 
 /* ---- Numbers and words ---- */
 
-static bool take_digits(struct scan *s)
+static bool take_digits(struct json_scan *s)
 {
     size_t before = s->text.left;
 
@@ -174,7 +174,7 @@ static bool take_digits(struct scan *s)
     return s->text.left < before;
 }
 
-static bool scan_number(struct scan *s)
+static bool scan_number(struct json_scan *s)
 {
     const uint8_t *begin = s->text.data;
 
@@ -193,7 +193,7 @@ static bool scan_number(struct scan *s)
                     : fail(s, "a value is missing, or not valid");
 }
 
-static bool scan_scalar(struct scan *s)
+static bool scan_scalar(struct json_scan *s)
 {
     static const char *const words[] = {
         [TOKEN_TRUE] = "true", [TOKEN_FALSE] = "false", [TOKEN_NULL] = "null"};
@@ -219,7 +219,7 @@ struct nest {
     uint32_t depth;
 };
 
-static bool count_value(struct scan *s)
+static bool count_value(struct json_scan *s)
 {
     if (s->values_left == 0) {
         return fail(s, NULL);
@@ -228,7 +228,7 @@ static bool count_value(struct scan *s)
     return true;
 }
 
-static bool begin_value(struct scan *s, struct nest *n)
+static bool begin_value(struct json_scan *s, struct nest *n)
 {
     bool is_object = take_sign(s, '{');
 
@@ -245,7 +245,7 @@ static bool begin_value(struct scan *s, struct nest *n)
 }
 
 /* Ends the innermost object or array, or begins its next value. Returns false on an error. */
-static bool go_on(struct scan *s, struct nest *n)
+static bool go_on(struct json_scan *s, struct nest *n)
 {
     struct token *open = &s->tokens[n->open];
     bool is_object = open->type == TOKEN_OBJECT;
@@ -268,7 +268,7 @@ static bool go_on(struct scan *s, struct nest *n)
     return begin_value(s, n);
 }
 
-int scan_value(struct scan *s)
+int scan_value(struct json_scan *s)
 {
     struct nest n = {0};
 

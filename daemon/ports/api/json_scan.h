@@ -26,7 +26,7 @@ struct token {
     const char *text; /* of a string or number, without a NUL */
 };
 
-struct scan {
+struct json_scan {
     struct cursor text;   /* the remaining input; the tokens point into it */
     struct pool *pool;    /* memory for the tokens */
     uint32_t values_left; /* a limit; each comma and each opening bracket uses one */
@@ -35,9 +35,9 @@ struct scan {
     uint32_t count, capacity;
 };
 
-bool scan_has_more(struct scan *s); /* Skips white space, and returns true if any input is left. */
+bool scan_has_more(struct json_scan *s); /* Skips white space, and returns true if any input is left. */
 /* Splits the next JSON value into `s->tokens`. Returns 0, -RD_ETOO_LARGE, or -RD_EINVALID with the
  * reason in `s->problem`. */
-int scan_value(struct scan *s);
+int scan_value(struct json_scan *s);
 
 #endif

@@ -51,9 +51,9 @@ static void put_metrics(struct exchange *x, const struct user *user)
     p->put_metrics(p->server, !user || !user->prefix[0], x->body);
 }
 
-const struct probe *probe_find(const struct http_request *r)
+const struct health_path *probe_find(const struct http_request *r)
 {
-    static const struct probe probes[] = {{"/health", true, put_health},
+    static const struct health_path probes[] = {{"/health", true, put_health},
                                           {"/version", true, put_version},
                                           {"/livez", true, put_live},
                                           {"/readyz", true, put_ready},

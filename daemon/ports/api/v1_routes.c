@@ -43,7 +43,7 @@ static const struct {
 };
 /* clang-format on */
 
-struct route {
+struct v1_route {
     enum http_method verb;
     const char *path;
     enum argument argument; /* what the rest of the path is */
@@ -80,7 +80,7 @@ static const char *check_unlock(const struct admin_request *r)
 
 /* In the order of the manual. */
 /* clang-format off */
-static const struct route routes[] = {
+static const struct v1_route routes[] = {
     {HTTP_GET, "/v1/keys/", KEY, NATIVE_GET, P(STALE) | P(RAW), native_check_key,
      "getKey", "Key application/octet-stream", {404, 413},
      .help = "Reads a key."},
@@ -150,14 +150,14 @@ static const struct route routes[] = {
 
 enum { ROUTES = sizeof routes / sizeof *routes };
 
-static bool has_etag(const struct route *route)
+static bool has_etag(const struct v1_route *route)
 {
     return route->op == NATIVE_GET || route->op == NATIVE_PUT;
 }
 
 /* ---- Describing a route ---- */
 
-static void describe_parameters(const struct route *route, struct http_operation *out)
+static void describe_parameters(const struct v1_route *route, struct http_operation *out)
 {
     struct http_parameter *next = out->parameters;
 
@@ -179,7 +179,7 @@ static void describe_parameters(const struct route *route, struct http_operation
     }
 }
 
-static void describe_outcomes(const struct route *route, struct http_operation *out)
+static void describe_outcomes(const struct v1_route *route, struct http_operation *out)
 {
     static const short of_each_call[] = {400, 401, 403, 503, 0};
     const short *const lists[] = {of_each_call, route->statuses};
@@ -198,7 +198,7 @@ bool api_operation_at(size_t index, struct http_operation *out)
     if (index >= ROUTES || routes[index].argument == NAME_WATCHED) {
         return false;
     }
-    const struct route *route = &routes[index];
+    const struct v1_route *route = &routes[index];
     *out = (struct http_operation){.verb = http_verbs[route->verb],
                                    .id = route->id,
                                    .help = route->help,
@@ -216,7 +216,7 @@ bool api_operation_at(size_t index, struct http_operation *out)
 
 /* Returns the part of the request's path after the route's path, or NULL if the route does not
  * match. */
-static const char *argument_of(const struct route *route, const struct http_request *r)
+static const char *argument_of(const struct v1_route *route, const struct http_request *r)
 {
     const char *path = http_path(r);
     size_t size = strlen(route->path);
@@ -225,11 +225,11 @@ static const char *argument_of(const struct route *route, const struct http_requ
                                                                                      : NULL;
 }
 
-static const struct route *find(const struct http_request *r, bool is_watch)
+static const struct v1_route *find(const struct http_request *r, bool is_watch)
 {
     enum http_method verb = http_method(r) == HTTP_HEAD ? HTTP_GET : http_method(r);
 
-    for (const struct route *route = routes; route < routes + ROUTES; route++) {
+    for (const struct v1_route *route = routes; route < routes + ROUTES; route++) {
         if (route->verb == verb && (route->argument == NAME_WATCHED) == is_watch &&
             argument_of(route, r)) {
             return route;
@@ -240,7 +240,7 @@ static const struct route *find(const struct http_request *r, bool is_watch)
 
 const struct method *v1_find(const struct http_request *r)
 {
-    const struct route *route = find(r, false);
+    const struct v1_route *route = find(r, false);
 
     return route && route->op != NATIVE_OPS ? &native_methods[route->op] : NULL;
 }
@@ -271,7 +271,7 @@ bool v1_refuse_verb(struct exchange *x)
 {
     struct buf allowed = BUF_INIT, why = BUF_INIT;
 
-    for (const struct route *route = routes; route < routes + ROUTES; route++) {
+    for (const struct v1_route *route = routes; route < routes + ROUTES; route++) {
         if (argument_of(route, x->request) && route->argument != NAME_WATCHED) {
             buf_printf(&allowed, "%s%s", allowed.size ? ", " : "", http_verbs[route->verb]);
         }
@@ -317,7 +317,7 @@ static int read_value(struct http_request *r, struct v1_query *out)
 
 /* Returns -RD_EINVALID if the body of a DELETE names one of its parameters, and otherwise 0.
  * Without this check, `curl -X DELETE -d if_revision=7` would delete without its condition. */
-static int refuse_parameters_in_body(const struct route *route, struct http_request *r,
+static int refuse_parameters_in_body(const struct v1_route *route, struct http_request *r,
                                      struct v1_query *out)
 {
     const char *name = v1_query_named_in(buf_str(http_body(r)), http_query(r), route->parameters);
@@ -327,7 +327,7 @@ static int refuse_parameters_in_body(const struct route *route, struct http_requ
                 : 0;
 }
 
-static int read_headers(const struct route *route, struct exchange *x, struct v1_query *out)
+static int read_headers(const struct v1_route *route, struct exchange *x, struct v1_query *out)
 {
     struct buf why = BUF_INIT;
     int code =
@@ -340,7 +340,7 @@ static int read_headers(const struct route *route, struct exchange *x, struct v1
     return code;
 }
 
-static int read_request(const struct route *route, struct exchange *x, struct v1_query *out)
+static int read_request(const struct v1_route *route, struct exchange *x, struct v1_query *out)
 {
     struct http_request *r = x->request;
     const char *last = http_header(r, "Last-Event-ID");

@@ -18,7 +18,7 @@ struct dns_socket {
     bool is_ready;
 };
 
-struct client {
+struct dns_client {
     int fd;
     struct sockaddr_storage address;
     socklen_t address_size;
@@ -30,7 +30,7 @@ struct client {
 struct dns_query {
     LIST_ENTRY(dns_query) link;
     struct dns *dns;
-    struct client client;
+    struct dns_client client;
     struct dns_request request;
     struct dns_subject subject;
 };
@@ -46,7 +46,7 @@ struct dns {
 
 /* ---- Packets ---- */
 
-static struct msghdr message_of(struct client *c, struct iovec *bytes)
+static struct msghdr message_of(struct dns_client *c, struct iovec *bytes)
 {
     return (struct msghdr){.msg_name = &c->address,
                            .msg_namelen = c->address_size,
@@ -69,9 +69,9 @@ static void forget_interface(struct cmsghdr *info)
 
 /* Receives one packet and its sender, and returns false if there is none. A packet that is too long
  * is truncated, because only its question matters. */
-static bool receive(int fd, struct client *c, struct dns_packet *packet)
+static bool receive(int fd, struct dns_client *c, struct dns_packet *packet)
 {
-    *c = (struct client){
+    *c = (struct dns_client){
         .fd = fd, .address_size = sizeof c->address, .control_size = sizeof c->control};
     struct iovec bytes = {.iov_base = packet->bytes, .iov_len = sizeof packet->bytes};
     struct msghdr message = message_of(c, &bytes);
@@ -89,7 +89,7 @@ static bool receive(int fd, struct client *c, struct dns_packet *packet)
 
 /* Sends the packet to the client, unless it is empty. If it cannot be sent now, it is lost, and the
  * client asks again. */
-static void reply(struct client *c, struct dns_packet *packet)
+static void reply(struct dns_client *c, struct dns_packet *packet)
 {
     struct iovec bytes = {.iov_base = packet->bytes, .iov_len = packet->size};
     const struct msghdr message = message_of(c, &bytes);

@@ -15,7 +15,7 @@ enum { STRING_MAX = 255 };
 
 /* ---- Records. Their TTL is 0, and their name is the question's or a suffix of it ---- */
 
-struct answer {
+struct zone_answer {
     struct dns_request *request;
     const char *name;
     uint32_t records;
@@ -23,21 +23,21 @@ struct answer {
     struct buf data; /* of the next record */
 };
 
-static struct answer answer_begin(struct dns_request *request)
+static struct zone_answer answer_begin(struct dns_request *request)
 {
     dns_codec_add_flags(request, DNS_AUTHORITATIVE);
-    return (struct answer){.request = request, .name = request->name};
+    return (struct zone_answer){.request = request, .name = request->name};
 }
 
 /* Marks the answer as truncated. Without that flag, an answer that lacks its record would say that
  * none exists. */
-static void cut(struct answer *a)
+static void cut(struct zone_answer *a)
 {
     dns_codec_add_flags(a->request, DNS_TRUNCATED);
     a->is_cut = true;
 }
 
-static void add(struct answer *a, ns_sect section, const char *name, int type)
+static void add(struct zone_answer *a, ns_sect section, const char *name, int type)
 {
     if (dns_codec_add_record(a->request, section, name, type, &a->data)) {
         a->records++;
@@ -48,7 +48,7 @@ static void add(struct answer *a, ns_sect section, const char *name, int type)
 }
 
 /* Adds the zone's SOA record. All its times are 0, so resolvers do not cache a negative answer. */
-static void add_soa(struct answer *a, ns_sect section)
+static void add_soa(struct zone_answer *a, ns_sect section)
 {
     static const uint8_t numbers[20];
 
@@ -58,7 +58,7 @@ static void add_soa(struct answer *a, ns_sect section)
     add(a, section, a->name + strlen(a->name) - strlen(ZONE), ns_t_soa);
 }
 
-static int answer_end(struct answer *a, int rcode)
+static int answer_end(struct zone_answer *a, int rcode)
 {
     if (a->records == 0 && !a->is_cut) {
         add_soa(a, ns_s_ns);
@@ -71,7 +71,7 @@ static int type_of(const struct dns_host *host)
     return host->ip_size == 4 ? ns_t_a : host->ip_size ? ns_t_aaaa : ns_t_cname;
 }
 
-static void add_host(struct answer *a, ns_sect section, const char *name,
+static void add_host(struct zone_answer *a, ns_sect section, const char *name,
                      const struct dns_host *host)
 {
     if (host->ip_size) {
@@ -85,7 +85,7 @@ static void add_host(struct answer *a, ns_sect section, const char *name,
 /* Adds an SRV record for `host`. Its target has to be a name, so for an IP address it is `name`,
  * whose address follows as an additional record. The weight is 1, because HAProxy sends nothing to
  * a server of weight 0. */
-static void add_srv(struct answer *a, const char *name, const struct dns_host *host)
+static void add_srv(struct zone_answer *a, const char *name, const struct dns_host *host)
 {
     const uint8_t numbers[] = {0, 0, 0, 1, (uint8_t)(host->port >> 8U), (uint8_t)host->port};
 
@@ -97,7 +97,7 @@ static void add_srv(struct answer *a, const char *name, const struct dns_host *h
     }
 }
 
-static void add_txt(struct answer *a, struct cursor text)
+static void add_txt(struct zone_answer *a, struct cursor text)
 {
     if (text.left > DNS_PACKET_MAX) {
         cut(a);
@@ -146,7 +146,7 @@ static size_t service_size(const char *name)
  * has others below it, or one that does not exist. Returns the response code. */
 static int answer_other(struct dns_request *request)
 {
-    struct answer a = answer_begin(request);
+    struct zone_answer a = answer_begin(request);
     bool is_zone = strcasecmp(a.name, ZONE) == 0;
     const char *rest = dns_after_protocol(a.name);
     bool exists =
@@ -207,7 +207,7 @@ int dns_zone_finish(struct dns_request *request, const struct dns_subject *subje
     if (holder->finding == DNS_UNSURE) {
         return ns_r_servfail;
     }
-    struct answer a = answer_begin(request);
+    struct zone_answer a = answer_begin(request);
     bool is_service = subject->service_size > 0;
     if (holder->finding != DNS_FOUND) {
         return answer_end(&a, holder->finding == DNS_ONLY_BELOW && !is_service ? ns_r_noerror

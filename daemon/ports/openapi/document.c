@@ -65,9 +65,9 @@ static const char *name_in(const char *parent, const struct flat_field *f)
 }
 
 /* NOLINTBEGIN(misc-no-recursion): as deep as the names in the tables have dots */
-static json_t *object_of(const struct fields *all, const char *parent);
+static json_t *object_of(const struct flat_fields *all, const char *parent);
 
-static json_t *type_of(const struct fields *all, const struct flat_field *f)
+static json_t *type_of(const struct flat_fields *all, const struct flat_field *f)
 {
     static const char *const fixed[] = {
         [F_INTEGER] = "{\"type\":\"integer\",\"format\":\"int64\"}",
@@ -100,7 +100,7 @@ static json_t *nullable(json_t *type, bool is_nullable)
     return join(type, json_pack("{s:o*}", "nullable", flag(is_nullable)));
 }
 
-static json_t *list_of(const struct fields *all, const struct flat_field *f)
+static json_t *list_of(const struct flat_fields *all, const struct flat_field *f)
 {
     return json_pack("{s:s, s:o}", "type", "array", "items",
                      (f->type & F_TYPE) == F_OBJECT && f->of
@@ -108,7 +108,7 @@ static json_t *list_of(const struct fields *all, const struct flat_field *f)
                          : nullable(type_of(all, f), f->type & F_NULL_ITEMS));
 }
 
-static json_t *object_of(const struct fields *all, const char *parent)
+static json_t *object_of(const struct flat_fields *all, const char *parent)
 {
     json_t *required = json_array(), *properties = json_object();
 
@@ -132,9 +132,9 @@ static json_t *object_of(const struct fields *all, const char *parent)
 
 static json_t *schemas_of(const struct port *port)
 {
-    const struct schemas used = port_schemas(port);
+    const struct schema_set used = port_schemas(port);
     json_t *schemas = json_object();
-    struct fields all;
+    struct flat_fields all;
 
     for (size_t i = 0; i < used.count; i++) {
         json_t *schema = json_pack("{s:s}", "description", used.items[i]->help);

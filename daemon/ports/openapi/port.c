@@ -63,7 +63,7 @@ const struct schema *port_schema(const char *form)
     return strchr(form, '/') ? NULL : schema_find(form);
 }
 
-static void add_forms(struct schemas *set, const char *forms)
+static void add_forms(struct schema_set *set, const char *forms)
 {
     char form[SCHEMA_WORD_SIZE];
 
@@ -74,9 +74,9 @@ static void add_forms(struct schemas *set, const char *forms)
     }
 }
 
-struct schemas port_schemas(const struct port *port)
+struct schema_set port_schemas(const struct port *port)
 {
-    struct schemas set = {0};
+    struct schema_set set = {0};
     struct http_operation operation;
 
     for (size_t i = 0; port->operation_at(i, &operation); i++) {

@@ -35,7 +35,7 @@ bool schema_next_word(const char **words, char word[SCHEMA_WORD_SIZE])
 
 /* ---- Fields ---- */
 
-static struct flat_field *add(struct fields *out, const struct field *f, unsigned type)
+static struct flat_field *add(struct flat_fields *out, const struct field *f, unsigned type)
 {
     rd_assert(out->count < SCHEMA_FIELDS_MAX && strlen(f->help) < sizeof out->items->help);
     struct flat_field *added = &out->items[out->count++];
@@ -46,7 +46,7 @@ static struct flat_field *add(struct fields *out, const struct field *f, unsigne
     return added;
 }
 
-static void add_bytes(struct fields *out, const struct field *f, unsigned flags)
+static void add_bytes(struct flat_fields *out, const struct field *f, unsigned flags)
 {
     (void)add(out, f, F_STRING | F_ABSENT | flags);
     struct flat_field *twin = add(out, f, F_BYTES | F_ABSENT);
@@ -56,7 +56,7 @@ static void add_bytes(struct fields *out, const struct field *f, unsigned flags)
                    f->name);
 }
 
-static size_t index_of(const struct fields *all, const char *name)
+static size_t index_of(const struct flat_fields *all, const char *name)
 {
     size_t i = 0;
 
@@ -68,9 +68,9 @@ static size_t index_of(const struct fields *all, const char *name)
 }
 
 /* Moves the field `name` and its nested fields before the field `next`, or to the end for NULL. */
-static void move_before(struct fields *all, const char *name, const char *next)
+static void move_before(struct flat_fields *all, const char *name, const char *next)
 {
-    const struct fields old = *all;
+    const struct flat_fields old = *all;
     const size_t first = index_of(all, name), target = next ? index_of(all, next) : all->count;
     const size_t size = strlen(name);
     size_t end = first + 1;
@@ -91,7 +91,7 @@ static void move_before(struct fields *all, const char *name, const char *next)
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the tables nest ALL_OF */
-static void add_fields(struct fields *out, const struct schema *schema, unsigned inherited)
+static void add_fields(struct flat_fields *out, const struct schema *schema, unsigned inherited)
 {
     for (const struct field *f = schema->fields; f->name; f++) {
         unsigned type = f->type & F_TYPE, flags = (f->type - type) | inherited;
@@ -108,7 +108,7 @@ static void add_fields(struct fields *out, const struct schema *schema, unsigned
     }
 }
 
-void schema_fields(const struct schema *schema, struct fields *out)
+void schema_fields(const struct schema *schema, struct flat_fields *out)
 {
     out->count = 0;
     add_fields(out, schema, 0);
@@ -116,7 +116,7 @@ void schema_fields(const struct schema *schema, struct fields *out)
 
 /* ---- Sets ---- */
 
-static void add_once(struct schemas *set, const struct schema *schema)
+static void add_once(struct schema_set *set, const struct schema *schema)
 {
     for (size_t i = 0; i < set->count; i++) {
         if (set->items[i] == schema) {
@@ -127,10 +127,10 @@ static void add_once(struct schemas *set, const struct schema *schema)
     set->items[set->count++] = schema;
 }
 
-void schemas_add(struct schemas *set, const struct schema *schema)
+void schemas_add(struct schema_set *set, const struct schema *schema)
 {
     size_t next = set->count;
-    struct fields fields;
+    struct flat_fields fields;
 
     for (add_once(set, schema); next < set->count; next++) {
         schema_fields(set->items[next], &fields);

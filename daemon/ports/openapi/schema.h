@@ -58,7 +58,7 @@ extern const struct schema data_schemas[], node_schemas[]; /* each ends with a N
 
 enum { SCHEMAS_MAX = 40 };
 
-struct schemas {
+struct schema_set {
     const struct schema *items[SCHEMAS_MAX];
     size_t count;
 };
@@ -67,7 +67,7 @@ struct schemas {
 const struct schema *schema_find(const char *name);
 /* Adds to `set` the schema and all schemas that its fields refer to, unless they are already in
  * it. */
-void schemas_add(struct schemas *set, const struct schema *schema);
+void schemas_add(struct schema_set *set, const struct schema *schema);
 
 enum { SCHEMA_WORD_SIZE = 64 };
 /* Copies the next of the space-separated `*words` into `word`, and advances `*words` past it.
@@ -76,7 +76,7 @@ bool schema_next_word(const char **words, char word[SCHEMA_WORD_SIZE]);
 
 enum { SCHEMA_FIELDS_MAX = 160 };
 
-struct fields { /* the fields of one schema, flattened as they appear in an answer */
+struct flat_fields { /* the fields of one schema, flattened as they appear in an answer */
     struct flat_field {
         char name[SCHEMA_WORD_SIZE];
         unsigned type; /* never F_ALL_OF or F_MOVE. F_BYTES is only used for NAME_base64 */
@@ -87,7 +87,7 @@ struct fields { /* the fields of one schema, flattened as they appear in an answ
 };
 /* Lists the schema's fields in `out`, with included schemas expanded, and with a NAME_base64 twin
  * for each F_BYTES field. */
-void schema_fields(const struct schema *schema, struct fields *out);
+void schema_fields(const struct schema *schema, struct flat_fields *out);
 
 /* ---- port.c: the two HTTP ports, as their tables describe them ---- */
 
@@ -110,6 +110,6 @@ const struct port *port_find(const char *name);
  * Returns NULL if `form` is a media type. */
 const struct schema *port_schema(const char *form);
 /* Returns all schemas that the port's answers use. */
-struct schemas port_schemas(const struct port *port);
+struct schema_set port_schemas(const struct port *port);
 
 #endif

@@ -25,7 +25,7 @@ int cgroup_open_events(int group);
 enum cgroup_state cgroup_state(int events);
 
 enum { CGROUP_REMEMBERED = 16 };
-struct cgroup_memory { /* caches the processes of large groups; empty if all zeros */
+struct cgroup_cache { /* caches the processes of large groups; empty if all zeros */
     struct cgroup_processes {
         uint64_t id;
         mono_ms until;
@@ -33,12 +33,12 @@ struct cgroup_memory { /* caches the processes of large groups; empty if all zer
         uint32_t count, capacity;
     } lists[CGROUP_REMEMBERED];
 };
-void cgroup_memory_done(struct cgroup_memory *m);
+void cgroup_memory_done(struct cgroup_cache *m);
 
 /* Returns true if the process is in the group itself, or was a moment ago. The list of a large
  * group is cached in `m`, because thousands of clients may share a group, and it is too long to be
  * read for each of them. */
-bool cgroup_has_process_cached(struct cgroup_memory *m, int group, pid_t pid, mono_ms now);
+bool cgroup_has_process_cached(struct cgroup_cache *m, int group, pid_t pid, mono_ms now);
 /* Returns true if the process `pid`, or the group with this `id`, is in `group` or below it.
  * Exactly one of `pid` and `id` must be 0. */
 bool cgroup_contains(int group, pid_t pid, uint64_t id);

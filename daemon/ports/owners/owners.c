@@ -30,16 +30,16 @@ enum {
     FULL_SAID_MS = 60000,
 };
 
-enum fate { WATCHED, ENDED, DISMISSED };
+enum group_state { WATCHED, ENDED, DISMISSED };
 
-struct group {
-    struct owner owner; /* must be the first field */
-    LIST_ENTRY(group) link, number_link, pid_link;
+struct watched_group {
+    struct lease_owner owner; /* must be the first field */
+    LIST_ENTRY(watched_group) link, number_link, pid_link;
     struct owners *all;
     uint64_t number, id;
     char *path;
     bool is_listed;
-    enum fate fate;
+    enum group_state fate;
     int events;
     pid_t pid; /* the witness, with `pidfd`; 0 if the socket `end` is the witness */
     int pidfd;
@@ -55,12 +55,12 @@ struct owners {
     struct frontend *frontend;
     const char *mount; /* NULL if cgroup2 is not mounted */
     int epoll;         /* libevent has no EPOLLPRI */
-    LIST_HEAD(, group) groups;
-    LIST_HEAD(, group) by_number[BUCKETS], by_pid[BUCKETS]; /* a listed group has the pid 0 */
+    LIST_HEAD(, watched_group) groups;
+    LIST_HEAD(, watched_group) by_number[BUCKETS], by_pid[BUCKETS]; /* a listed group has the pid 0 */
     uint32_t count, sidecars;
     uint64_t descriptors; /* client_limit_descriptors() */
     mono_ms full_said_until;
-    struct cgroup_memory memory;
+    struct cgroup_cache memory;
     uint64_t numbers, revoked;
     char *paths[OWNERS_LISTED_MAX];
     uint32_t paths_count;
@@ -79,7 +79,7 @@ static mono_ms now_of(const struct owners *o)
 
 /* ---- One group ---- */
 
-static bool watch(struct group *g, int fd, uint32_t events)
+static bool watch(struct watched_group *g, int fd, uint32_t events)
 {
     struct epoll_event event = {.events = events | EPOLLET, .data.ptr = g};
 
@@ -92,7 +92,7 @@ static void unwatch(int *fd)
     *fd = -1;
 }
 
-static void settle(struct group *g, enum fate fate)
+static void settle(struct watched_group *g, enum group_state fate)
 {
     unwatch(&g->events);
     unwatch(&g->pidfd);
@@ -101,7 +101,7 @@ static void settle(struct group *g, enum fate fate)
     g->all->is_busy = true;
 }
 
-static void group_free(struct group *g)
+static void group_free(struct watched_group *g)
 {
     unwatch(&g->events);
     unwatch(&g->pidfd);
@@ -115,7 +115,7 @@ static void group_free(struct group *g)
 
 /* Makes the process or socket in `origin` the group's witness. Returns false, and keeps the old
  * witness, if the process cannot be watched. */
-static bool take_witness(struct group *g, const struct origin *origin)
+static bool take_witness(struct watched_group *g, const struct client_origin *origin)
 {
     if (origin->pid && origin->pid == g->pid) {
         return true;
@@ -132,7 +132,7 @@ static bool take_witness(struct group *g, const struct origin *origin)
     return true;
 }
 
-static bool witness_is_gone(const struct group *g)
+static bool witness_is_gone(const struct watched_group *g)
 {
     struct pollfd process = {.fd = g->pidfd, .events = POLLIN};
 
@@ -159,15 +159,15 @@ static bool has_room(struct owners *o, int directory)
 }
 
 /* Starts watching the group that is open as `directory`. Returns NULL if it cannot be watched. */
-static struct group *group_new(struct owners *o, int directory, const char *path,
-                               const struct origin *origin, bool is_listed)
+static struct watched_group *group_new(struct owners *o, int directory, const char *path,
+                               const struct client_origin *origin, bool is_listed)
 {
     if (!has_room(o, directory)) {
         return NULL;
     }
-    struct group *g = mem_alloc(sizeof *g);
+    struct watched_group *g = mem_alloc(sizeof *g);
 
-    *g = (struct group){.all = o,
+    *g = (struct watched_group){.all = o,
                         .number = ++o->numbers,
                         .id = cgroup_id(directory),
                         .path = mem_strdup(path),
@@ -187,7 +187,7 @@ static struct group *group_new(struct owners *o, int directory, const char *path
     return g;
 }
 
-static void record_astray(struct group *g)
+static void record_astray(struct watched_group *g)
 {
     g->astray_since = g->astray_since ? g->astray_since : now_of(g->all);
     g->all->is_busy = true;
@@ -196,7 +196,7 @@ static void record_astray(struct group *g)
 /* Checks whether a watched group has ended, or its client has moved to another group. In that case
  * it is no longer watched, because the client's children may outlive it, so its end proves
  * nothing. */
-static void examine(struct group *g)
+static void examine(struct watched_group *g)
 {
     if (g->fate != WATCHED) {
         return;
@@ -221,9 +221,9 @@ static void examine(struct group *g)
     }
 }
 
-static struct group *numbered(const struct owners *o, uint64_t number)
+static struct watched_group *numbered(const struct owners *o, uint64_t number)
 {
-    struct group *g = LIST_FIRST(&o->by_number[number % BUCKETS]);
+    struct watched_group *g = LIST_FIRST(&o->by_number[number % BUCKETS]);
 
     while (g && g->number != number) {
         g = LIST_NEXT(g, number_link);
@@ -238,9 +238,9 @@ static bool may_bind(const struct call *call)
 
 /* Returns the watched group with this id and client, or NULL, so that a client that reconnects
  * keeps its owner. `pid` is 0 for a group of [api] lease_cgroup. */
-static struct group *find_watched(const struct owners *o, pid_t pid, uint64_t id)
+static struct watched_group *find_watched(const struct owners *o, pid_t pid, uint64_t id)
 {
-    struct group *g;
+    struct watched_group *g;
 
     LIST_FOREACH (g, &o->by_pid[pid % BUCKETS], pid_link) {
         if (g->fate == WATCHED && g->id == id && g->is_listed == (pid == 0) &&
@@ -254,11 +254,11 @@ static struct group *find_watched(const struct owners *o, pid_t pid, uint64_t id
 /* Checks that the client is in the group `path`, and returns that group, which is then watched.
  * Returns NULL if it cannot be watched, or if the client is not in it: a client in a container may
  * send a path that means another group here. */
-static struct group *verify(struct owners *o, const struct origin *origin, const char *path,
+static struct watched_group *verify(struct owners *o, const struct client_origin *origin, const char *path,
                             bool is_listed)
 {
     int directory = cgroup_open(o->mount, path);
-    struct group *g = NULL;
+    struct watched_group *g = NULL;
 
     if (directory < 0) {
         return NULL;
@@ -274,13 +274,13 @@ static struct group *verify(struct owners *o, const struct origin *origin, const
 
 /* ---- Groups that clients name ---- */
 
-void owners_check_named(struct owners *o, struct call *call, struct origin *origin, pid_t pid,
+void owners_check_named(struct owners *o, struct call *call, struct client_origin *origin, pid_t pid,
                         const struct blob *path, uint32_t linger_ms)
 {
     if (!o->mount || pid <= 0 || !may_bind(call) || memchr(path->data, 0, path->size)) {
         return;
     }
-    struct group *g = numbered(o, origin->number);
+    struct watched_group *g = numbered(o, origin->number);
     struct buf text = BUF_INIT;
 
     buf_put(&text, path->data, path->size);
@@ -322,7 +322,7 @@ static void clear_list(struct owners *o)
 
 void owners_set_list(struct owners *o, const char *const *paths, uint32_t count)
 {
-    struct group *g;
+    struct watched_group *g;
 
     clear_list(o);
     for (; o->paths_count < count; o->paths_count++) {
@@ -342,7 +342,7 @@ bool owners_has_list(const struct owners *o)
     return o->mount && o->paths_count > 0;
 }
 
-static void identify_client(struct origin *origin, int fd)
+static void identify_client(struct client_origin *origin, int fd)
 {
     struct ucred peer;
     socklen_t size = sizeof peer;
@@ -359,7 +359,7 @@ static void identify_client(struct origin *origin, int fd)
 
 /* Makes the client's listed group the owner of the call's lease. A connection that outlives its
  * owner gets no other one, because its client has moved. */
-void owners_check_listed(struct owners *o, struct call *call, struct origin *origin, int fd)
+void owners_check_listed(struct owners *o, struct call *call, struct client_origin *origin, int fd)
 {
     if (!may_bind(call)) {
         return;
@@ -370,11 +370,11 @@ void owners_check_listed(struct owners *o, struct call *call, struct origin *ori
     bool is_due = origin->list != o->list && (origin->pid || origin->group);
     origin->list = o->list;
     for (uint32_t i = 0; is_due && !origin->number && i < o->paths_count; i++) {
-        const struct group *found = verify(o, origin, o->paths[i], true);
+        const struct watched_group *found = verify(o, origin, o->paths[i], true);
 
         origin->number = found ? found->number : 0;
     }
-    struct group *g = numbered(o, origin->number);
+    struct watched_group *g = numbered(o, origin->number);
     if (!g) {
         return;
     }
@@ -386,13 +386,13 @@ void owners_check_listed(struct owners *o, struct call *call, struct origin *ori
 
 /* ---- The turn ---- */
 
-static void log_revoked(struct owner *owner, const struct revocation *done)
+static void log_revoked(struct lease_owner *owner, const struct revocation *done)
 {
     static const char *const lines[] = {
         "revoked a lease before its TTL: no process is left in its control group",
         "removed a waiting candidate: no process is left in its control group",
         "released a lock: no process is left in the control group of its holder"};
-    struct group *g = (struct group *)owner;
+    struct watched_group *g = (struct watched_group *)owner;
     struct buf name = BUF_INIT;
     char lease[17];
 
@@ -419,9 +419,9 @@ static void take_events(struct owners *o)
 
 /* Checks one group, revokes its leases if it has ended, and frees it if it is no longer needed.
  * Returns true if the next turn has to visit it, too. */
-static bool visit(struct group *g, bool is_tick)
+static bool visit(struct watched_group *g, bool is_tick)
 {
-    struct owner *owner = &g->owner;
+    struct lease_owner *owner = &g->owner;
 
     if (is_tick || g->astray_since) {
         examine(g);
@@ -462,7 +462,7 @@ void owners_take(struct owners *o)
     if (is_tick || o->is_busy) {
         o->poll_at = UINT64_MAX;
         o->has_backlog = false;
-        for (struct group *g = LIST_FIRST(&o->groups), *next; g; g = next) {
+        for (struct watched_group *g = LIST_FIRST(&o->groups), *next; g; g = next) {
             next = LIST_NEXT(g, link);
             is_busy = visit(g, is_tick) || is_busy;
         }
@@ -518,7 +518,7 @@ void owners_close(struct owners *o)
     if (!o) {
         return;
     }
-    for (struct group *g = LIST_FIRST(&o->groups), *next; g; g = next) {
+    for (struct watched_group *g = LIST_FIRST(&o->groups), *next; g; g = next) {
         next = LIST_NEXT(g, link);
         group_free(g);
     }
@@ -559,7 +559,7 @@ const char *owners_trouble(const struct owners *o, const char *path)
 
 uint64_t owners_leases(const struct owners *o, const char *path)
 {
-    const struct group *g;
+    const struct watched_group *g;
     uint64_t count = 0;
 
     LIST_FOREACH (g, &o->groups, link) {

@@ -10,7 +10,7 @@
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 
-struct answer {
+struct diag_reply {
     struct nlmsghdr head;
     union {
         struct inet_diag_msg socket;
@@ -30,7 +30,7 @@ void tcp_prepare(void)
 
 /* Sends one sock_diag request and reads the reply, which the kernel produces within send(). Returns
  * 0, or -errno. */
-static int exchange(const struct tcp_end *end, struct answer *out)
+static int exchange(const struct tcp_end *end, struct diag_reply *out)
 {
     const struct {
         struct nlmsghdr head;
@@ -60,7 +60,7 @@ static int exchange(const struct tcp_end *end, struct answer *out)
 
 /* Asks the kernel about the socket `end`, and returns 0 or -errno. If there is no such connection,
  * the kernel answers with a listener on its port, for which the result is -ENOENT. */
-static int ask(const struct tcp_end *end, struct answer *out)
+static int ask(const struct tcp_end *end, struct diag_reply *out)
 {
     memset(out, 0, sizeof *out);
     tcp_prepare();
@@ -70,13 +70,13 @@ static int ask(const struct tcp_end *end, struct answer *out)
     return code || is_same ? code : -ENOENT;
 }
 
-static uint64_t group_in(const struct answer *answer)
+static uint64_t group_in(const struct diag_reply *answer)
 {
     const uint8_t *bytes = (const uint8_t *)answer;
     struct nlattr attribute;
     uint64_t id = 0;
 
-    for (size_t at = offsetof(struct answer, attributes);
+    for (size_t at = offsetof(struct diag_reply, attributes);
          at + sizeof attribute + sizeof id <= answer->head.nlmsg_len;
          at += NLMSG_ALIGN(attribute.nla_len)) {
         memcpy(&attribute, bytes + at, sizeof attribute);
@@ -90,13 +90,13 @@ static uint64_t group_in(const struct answer *answer)
     return id;
 }
 
-union address {
+union tcp_address {
     struct sockaddr any;
     struct sockaddr_in v4;
     struct sockaddr_in6 v6;
 };
 
-static void put_address(const union address *a, uint16_t *port, uint32_t host[4])
+static void put_address(const union tcp_address *a, uint16_t *port, uint32_t host[4])
 {
     if (a->any.sa_family == AF_INET) {
         *port = a->v4.sin_port;
@@ -109,8 +109,8 @@ static void put_address(const union address *a, uint16_t *port, uint32_t host[4]
 
 /* Finds the local socket that is connected from `from` to `to`, and returns false if there is none.
  * The kernel itself searches IPv4 if both addresses are IPv4-mapped. */
-static bool find(const union address *from, const union address *to, struct tcp_end *end,
-                 struct answer *out)
+static bool find(const union tcp_address *from, const union tcp_address *to, struct tcp_end *end,
+                 struct diag_reply *out)
 {
     *end = (struct tcp_end){.family = (uint8_t)from->any.sa_family,
                             .id.idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}};
@@ -126,9 +126,9 @@ static bool find(const union address *from, const union address *to, struct tcp_
 
 /* Finds the client's end of the connection `fd`, and returns false if it cannot. After a reset, the
  * ports may belong to another client, which the second getpeername() detects by failing. */
-static bool find_client(int fd, struct tcp_end *end, struct answer *out)
+static bool find_client(int fd, struct tcp_end *end, struct diag_reply *out)
 {
-    union address here = {.v6 = {0}}, there = {.v6 = {0}};
+    union tcp_address here = {.v6 = {0}}, there = {.v6 = {0}};
     socklen_t here_size = sizeof here, there_size = sizeof there;
 
     return !getsockname(fd, &here.any, &here_size) && !getpeername(fd, &there.any, &there_size) &&
@@ -137,7 +137,7 @@ static bool find_client(int fd, struct tcp_end *end, struct answer *out)
 
 uint64_t tcp_find_client(int fd, struct tcp_end *out)
 {
-    struct answer answer;
+    struct diag_reply answer;
 
     return find_client(fd, out, &answer) ? group_in(&answer) : 0;
 }
@@ -147,7 +147,7 @@ uint64_t tcp_find_client(int fd, struct tcp_end *out)
 bool tcp_find_client_user(int fd, uid_t *out)
 {
     struct tcp_end end;
-    struct answer answer;
+    struct diag_reply answer;
 
     if (!find_client(fd, &end, &answer) || answer.socket.idiag_inode == 0) {
         return false;
@@ -160,7 +160,7 @@ bool tcp_find_client_user(int fd, uid_t *out)
  * inode, and ESTALE means that another socket has its ports. */
 bool tcp_is_closed(const struct tcp_end *end)
 {
-    struct answer answer;
+    struct diag_reply answer;
     int code = ask(end, &answer);
 
     return code ? code == -ENOENT || code == -ESTALE : answer.socket.idiag_inode == 0;
@@ -170,11 +170,11 @@ bool tcp_is_closed(const struct tcp_end *end)
  * temporary listener. */
 bool tcp_reports_groups(void)
 {
-    union address here = {.v4 = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}}};
-    const union address none = {.v4 = {.sin_family = AF_INET}};
+    union tcp_address here = {.v4 = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}}};
+    const union tcp_address none = {.v4 = {.sin_family = AF_INET}};
     socklen_t size = sizeof here.v4;
     struct tcp_end end;
-    struct answer answer;
+    struct diag_reply answer;
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     if (fd < 0) {

@@ -31,7 +31,7 @@ static void on_interrupt(int signal_number)
 
 struct bench {
     struct load_config config;
-    struct load *load;
+    struct load_generator *load;
     struct load_phase phase; /* the phase that is measured */
     struct load_stats run;   /* of that phase */
 };

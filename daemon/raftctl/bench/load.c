@@ -31,7 +31,7 @@ struct load_conn {
     struct buf in, out;
 };
 
-struct load {
+struct load_generator {
     struct load_config config;
     struct load_conn *conns;
     struct pollfd *fds; /* of each connection; with POLLOUT while its socket is full */
@@ -55,10 +55,10 @@ struct load {
 
 /* ---- Set-up ---- */
 
-int load_open(const struct load_config *config, struct load **out, struct ctl_error *e)
+int load_open(const struct load_config *config, struct load_generator **out, struct ctl_error *e)
 {
     const struct ctl *ctl = config->ctl;
-    struct load *l = *out = mem_zalloc(sizeof *l);
+    struct load_generator *l = *out = mem_zalloc(sizeof *l);
     int code = 0;
 
     l->config = *config;
@@ -83,7 +83,7 @@ int load_open(const struct load_config *config, struct load **out, struct ctl_er
     return code;
 }
 
-void load_close(struct load *l)
+void load_close(struct load_generator *l)
 {
     for (uint32_t i = 0; i < l->config.connections; i++) {
         fd_close(l->fds[i].fd);
@@ -102,7 +102,7 @@ void load_close(struct load *l)
 
 /* ---- Requests ---- */
 
-static bool phase_over(const struct load *l, uint64_t now_us)
+static bool phase_over(const struct load_generator *l, uint64_t now_us)
 {
     if (l->phase->stop && *l->phase->stop) {
         return true;
@@ -113,7 +113,7 @@ static bool phase_over(const struct load *l, uint64_t now_us)
 
 /* Chooses the index of the key for the next request. Returns false if this phase has no key
  * left. */
-static bool next_key(struct load *l, uint32_t *key)
+static bool next_key(struct load_generator *l, uint32_t *key)
 {
     if (l->phase->duration_ms) {
         *key = (uint32_t)prng_range(&l->prng, 0, l->config.keys);
@@ -129,7 +129,7 @@ static bool next_key(struct load *l, uint32_t *key)
     return false;
 }
 
-static void issue(struct load *l, uint32_t client, uint64_t now_us)
+static void issue(struct load_generator *l, uint32_t client, uint64_t now_us)
 {
     static const char *const commands[] = {"put", "get", "del"};
     struct admin_request *req = &l->request;
@@ -150,14 +150,14 @@ static void issue(struct load *l, uint32_t client, uint64_t now_us)
 
 /* Returns the time at which the first paused client may continue, or UINT64_MAX if no client is
  * paused. */
-static uint64_t pause_end_us(const struct load *l)
+static uint64_t pause_end_us(const struct load_generator *l)
 {
     const struct load_client *first = STAILQ_FIRST(&l->paused);
 
     return first ? first->since_us + (uint64_t)LOAD_PAUSE_MS * 1000 : UINT64_MAX;
 }
 
-static void resume_clients(struct load *l, uint64_t now_us)
+static void resume_clients(struct load_generator *l, uint64_t now_us)
 {
     while (!STAILQ_EMPTY(&l->paused) && (phase_over(l, now_us) || pause_end_us(l) <= now_us)) {
         const struct load_client *first = STAILQ_FIRST(&l->paused);
@@ -193,7 +193,7 @@ static bool may_be_done(int code)
     return code == 0 || code == -RD_EUNKNOWN_OUTCOME || code == -RD_ETIMEOUT;
 }
 
-static void take_reply(struct load *l, const struct admin_reply *reply, uint64_t now_us)
+static void take_reply(struct load_generator *l, const struct admin_reply *reply, uint64_t now_us)
 {
     uint32_t client = (uint32_t)(reply->id - 1);
 
@@ -219,7 +219,7 @@ static void take_reply(struct load *l, const struct admin_reply *reply, uint64_t
 
 /* ---- Sockets ---- */
 
-static int conn_lost(struct load *l, struct ctl_error *e, const char *what)
+static int conn_lost(struct load_generator *l, struct ctl_error *e, const char *what)
 {
     return ctl_fail(e, -RD_EDAEMON,
                     "lost raftd at %s after %" PRIu64 " operations: %s; see its log (journalctl -u "
@@ -227,7 +227,7 @@ static int conn_lost(struct load *l, struct ctl_error *e, const char *what)
                     l->config.ctl->socket, l->stats->ops, what);
 }
 
-static int take_replies(struct load *l, struct buf *in, uint64_t now_us, struct ctl_error *e)
+static int take_replies(struct load_generator *l, struct buf *in, uint64_t now_us, struct ctl_error *e)
 {
     struct frame frame;
     struct admin_reply reply;
@@ -253,7 +253,7 @@ static int take_replies(struct load *l, struct buf *in, uint64_t now_us, struct 
     return code;
 }
 
-static int conn_read(struct load *l, uint32_t i, struct ctl_error *e)
+static int conn_read(struct load_generator *l, uint32_t i, struct ctl_error *e)
 {
     struct load_conn *c = &l->conns[i];
 
@@ -269,7 +269,7 @@ static int conn_read(struct load *l, uint32_t i, struct ctl_error *e)
     return take_replies(l, &c->in, mono_now_us(), e);
 }
 
-static int conn_flush(struct load *l, uint32_t i, struct ctl_error *e)
+static int conn_flush(struct load_generator *l, uint32_t i, struct ctl_error *e)
 {
     struct load_conn *c = &l->conns[i];
 
@@ -291,7 +291,7 @@ static int conn_flush(struct load *l, uint32_t i, struct ctl_error *e)
 
 /* ---- The loop ---- */
 
-static int wait_ms(const struct load *l, uint64_t now_us)
+static int wait_ms(const struct load_generator *l, uint64_t now_us)
 {
     uint64_t until = mono_earlier(l->tick_us, pause_end_us(l));
 
@@ -301,7 +301,7 @@ static int wait_ms(const struct load *l, uint64_t now_us)
     return until > now_us ? (int)((until - now_us + 999) / 1000) : 0;
 }
 
-static void tick(struct load *l, uint64_t now_us)
+static void tick(struct load_generator *l, uint64_t now_us)
 {
     const struct load_stats *s = l->stats;
 
@@ -315,7 +315,7 @@ static void tick(struct load *l, uint64_t now_us)
     l->tick_ops = s->ops;
 }
 
-static int turn(struct load *l, struct ctl_error *e)
+static int turn(struct load_generator *l, struct ctl_error *e)
 {
     const uint32_t count = l->config.connections;
     int code = 0;
@@ -331,7 +331,7 @@ static int turn(struct load *l, struct ctl_error *e)
     return code;
 }
 
-int load_run(struct load *l, const struct load_phase *phase, struct load_stats *stats,
+int load_run(struct load_generator *l, const struct load_phase *phase, struct load_stats *stats,
              struct ctl_error *e)
 {
     /* raftd answers each request before its timeout. If that has long passed, no answer will come. */

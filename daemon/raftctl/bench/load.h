@@ -50,17 +50,17 @@ struct load_phase {
     bool shows_progress;               /* on stderr, each second */
 };
 
-struct load;
+struct load_generator;
 
 /* Creates the load generator and opens its connections. Returns 0, or the error of
  * client_connect(). Call load_close() in both cases. */
-int load_open(const struct load_config *config, struct load **out, struct ctl_error *e);
-void load_close(struct load *l);
+int load_open(const struct load_config *config, struct load_generator **out, struct ctl_error *e);
+void load_close(struct load_generator *l);
 
 /* Runs a phase until all its requests are answered. Returns 0, -RD_EDAEMON if raftd closed a
  * connection, or -RD_ETIMEOUT if requests stayed unanswered. After an error, only load_close() may
  * be called. */
-int load_run(struct load *l, const struct load_phase *phase, struct load_stats *stats,
+int load_run(struct load_generator *l, const struct load_phase *phase, struct load_stats *stats,
              struct ctl_error *e);
 
 #endif

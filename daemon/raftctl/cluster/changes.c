@@ -117,7 +117,7 @@ int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_erro
     memcpy(ask.address, req->address, sizeof ask.address);
     json_t *answer = command_ask_json(ctl, &identify, &ask, e);
     if (!answer) {
-        const struct ctl_facts facts = e->facts;
+        const struct ctl_refusal_details facts = e->facts;
         (void)ctl_fail(e, e->code, "cannot learn the id of the node at %s: %s%s", req->address,
                        e->message, advice_on(e));
         e->facts = facts;
@@ -243,13 +243,13 @@ static void end_change(const json_t *answer, const char *more, struct buf *out)
     buf_printf(out, "%s\n", more);
 }
 
-void render_bootstrap(const struct result *r, struct buf *out)
+void render_bootstrap(const struct command_result *r, struct buf *out)
 {
     terminal_printf(out, "cluster %s begins with this node as its only voter\n",
                     answer_or_dash(r->answer, "cluster_id"));
 }
 
-void render_member(const struct result *r, struct buf *out)
+void render_member(const struct command_result *r, struct buf *out)
 {
     const char *role = answer_text(r->answer, "role");
     const bool joins = r->inv->set[OPT_NO_WAIT] && !r->inv->set[OPT_LEARNER] &&
@@ -260,21 +260,21 @@ void render_member(const struct result *r, struct buf *out)
     end_change(r->answer, joins ? ", a voter once it has caught up" : "", out);
 }
 
-void render_address(const struct result *r, struct buf *out)
+void render_address(const struct command_result *r, struct buf *out)
 {
     put_node(r->answer, "id", "name", out);
     terminal_printf(out, " has the address %s", answer_or_dash(r->answer, "address"));
     end_change(r->answer, "", out);
 }
 
-void render_removed(const struct result *r, struct buf *out)
+void render_removed(const struct command_result *r, struct buf *out)
 {
     put_node(r->answer, "id", "name", out);
     buf_put_str(out, " removed");
     end_change(r->answer, "", out);
 }
 
-void render_replaced(const struct result *r, struct buf *out)
+void render_replaced(const struct command_result *r, struct buf *out)
 {
     put_node(r->answer, "added", "added_name", out);
     buf_put_str(out, " replaces ");
@@ -283,7 +283,7 @@ void render_replaced(const struct result *r, struct buf *out)
     end_change(r->answer, "", out);
 }
 
-void render_hand_over(const struct result *r, struct buf *out)
+void render_hand_over(const struct command_result *r, struct buf *out)
 {
     uint64_t to = answer_number(r->answer, "to", NONE);
     uint64_t term = answer_number(r->answer, "term", NONE);

@@ -12,7 +12,7 @@
 #include "client/cluster_view.h"
 #include "raftctl/cluster/endpoint.h"
 
-struct search {
+struct member_search {
     struct ctl *ctl;
     const struct command *command;
     const struct admin_request *req;
@@ -84,7 +84,7 @@ static bool resembles(const char *word, const struct member_view *m)
 
 /* Adds the members that `matches` accepts to `s->found`, unless an earlier comparison has already
  * found some. */
-static void collect(struct search *s, matcher *matches)
+static void collect(struct member_search *s, matcher *matches)
 {
     const uint32_t count = s->count ? 0 : s->view.count;
 
@@ -101,7 +101,7 @@ static void collect(struct search *s, matcher *matches)
 
 /* If several members match, drops the one that has the request's new `address`. The new host of a
  * replacement often has the name of the old one. */
-static void pass_newcomer(struct search *s, const char *address)
+static void pass_newcomer(struct member_search *s, const char *address)
 {
     for (uint32_t i = 0; i < s->count && s->count > 1; i++) {
         if (by_address(address, s->found[i]) == ENDPOINT_SAME) {
@@ -112,7 +112,7 @@ static void pass_newcomer(struct search *s, const char *address)
 
 /* ---- Asking ---- */
 
-static json_t *ask(const struct search *s, struct admin_request req, struct ctl_error *e)
+static json_t *ask(const struct member_search *s, struct admin_request req, struct ctl_error *e)
 {
     req.timeout_ms = s->req->timeout_ms;
     return command_ask_json(s->ctl, s->command, &req, e);
@@ -121,7 +121,7 @@ static json_t *ask(const struct search *s, struct admin_request req, struct ctl_
 /* Fetches the member list with `req`, and collects the members that match by name or address.
  * Callers try `members` before `status`, because `status` includes the leader's claim, which would
  * delay a handover. */
-static int fetch_and_match(struct search *s, struct admin_request req, struct ctl_error *e)
+static int fetch_and_match(struct member_search *s, struct admin_request req, struct ctl_error *e)
 {
     cluster_view_take(&s->view, ask(s, req, e));
     s->unknown = NULL;
@@ -130,7 +130,7 @@ static int fetch_and_match(struct search *s, struct admin_request req, struct ct
     return s->view.status ? 0 : e->code;
 }
 
-static bool means_self(const struct search *s)
+static bool means_self(const struct member_search *s)
 {
     const json_t *node = json_object_get(s->view.status, "node");
 
@@ -141,7 +141,7 @@ static bool means_self(const struct search *s)
 /* Repeats the search after a linearizable read, because this node may not know of a new member yet,
  * and also compares through DNS. A removed node can only confirm that it is itself no longer a
  * member. */
-static int match_after_fresh_read(struct search *s, struct ctl_error *e)
+static int match_after_fresh_read(struct member_search *s, struct ctl_error *e)
 {
     struct ctl_error unread = {0};
 
@@ -163,7 +163,7 @@ static int match_after_fresh_read(struct search *s, struct ctl_error *e)
                     e->message);
 }
 
-static int refuse(const struct search *s, struct ctl_error *e)
+static int refuse(const struct member_search *s, struct ctl_error *e)
 {
     const char *word = s->req->text;
 
@@ -198,7 +198,7 @@ static int refuse(const struct search *s, struct ctl_error *e)
 int member_word_resolve(struct ctl *ctl, const struct command *command, struct admin_request *req,
                         uint32_t *id, struct ctl_error *e)
 {
-    struct search s = {.ctl = ctl, .command = command, .req = req};
+    struct member_search s = {.ctl = ctl, .command = command, .req = req};
 
     if (*id || !req->text[0]) {
         return 0;

@@ -22,7 +22,7 @@ enum {
     HOLDERS_MAX = 4,  /* `resume` waits for at most this many successive holders */
 };
 
-struct wait {
+struct pause_wait {
     struct ctl *ctl;
     const struct invocation *inv;
     struct admin_request request;
@@ -75,14 +75,14 @@ static bool is_failing(const json_t *lock)
 /* Returns true if the lock has settled, so that the wait can end. A free lock, or one with hosts
  * outside its queue, gets RETURN_MS first: a standby that has just lost its place has no status
  * record yet, so the lock may only seem unwanted. */
-static bool is_done(const struct wait *w)
+static bool is_done(const struct pause_wait *w)
 {
     return answer_says(w->lock, "settled") &&
            (is_paused(w->lock) || (fence_of(w->lock) && !answer_number(w->lock, "outside", 0)) ||
             mono_now_ms() >= w->began + RETURN_MS);
 }
 
-static int poll_lock(struct wait *w, struct ctl_error *e)
+static int poll_lock(struct pause_wait *w, struct ctl_error *e)
 {
     struct command question = *w->inv->command;
 
@@ -97,7 +97,7 @@ static int poll_lock(struct wait *w, struct ctl_error *e)
     return 0;
 }
 
-static int give_up(const struct wait *w, struct ctl_error *e)
+static int give_up(const struct pause_wait *w, struct ctl_error *e)
 {
     const char *state = is_paused(w->lock) ? "The lock is paused" : "The pause has ended";
     struct buf text = BUF_INIT;
@@ -118,7 +118,7 @@ static int give_up(const struct wait *w, struct ctl_error *e)
  * time runs out. Without --timeout, the limit includes two TTLs, because the holder may be dead and
  * a new leader may restart its lease, and a service may take as long as it needs to stop or to
  * start. */
-static int await_settled(struct wait *w, struct ctl_error *e)
+static int await_settled(struct pause_wait *w, struct ctl_error *e)
 {
     const bool has_no_timeout = !w->inv->set[OPT_TIMEOUT];
     const uint64_t limit_ms = command_timeout(w->ctl, w->inv) +
@@ -153,7 +153,7 @@ static int await_settled(struct wait *w, struct ctl_error *e)
 
 /* Sends the pause or resume request, and keeps the answer in `w->lock`. Then makes the request
  * conditional on the answer's revision, so that poll_lock() can repeat it without changing anything. */
-static int change(struct wait *w, bool force, struct ctl_error *e)
+static int change(struct pause_wait *w, bool force, struct ctl_error *e)
 {
     w->request.force = force;
     w->request.if_revision_set = false;
@@ -167,7 +167,7 @@ static int change(struct wait *w, bool force, struct ctl_error *e)
     return w->lock ? 0 : e->code;
 }
 
-static int change_and_await(struct wait *w, bool force, struct ctl_error *e)
+static int change_and_await(struct pause_wait *w, bool force, struct ctl_error *e)
 {
     if (change(w, force, e)) {
         return e->code;
@@ -183,7 +183,7 @@ static int change_and_await(struct wait *w, bool force, struct ctl_error *e)
 
 /* Waits until a holder on the member where the lock is paused has confirmed the pause, or until the
  * time for that has run out. */
-static int await_first(struct wait *w, struct ctl_error *e)
+static int await_first(struct pause_wait *w, struct ctl_error *e)
 {
     const uint64_t limit_ms = max_u64(command_timeout(w->ctl, w->inv), RETURN_MS);
     mono_ms deadline = ctl_deadline(limit_ms);
@@ -205,7 +205,7 @@ static int await_first(struct wait *w, struct ctl_error *e)
  * of the pause has lost the lock, and only warns if the paused member had no holder. A lock that
  * follows the leader is skipped, because it also moves when nothing has failed. `before` is the
  * last answer during the pause. */
-static int check_move(const struct wait *w, const json_t *before, struct ctl_error *e)
+static int check_move(const struct pause_wait *w, const json_t *before, struct ctl_error *e)
 {
     const json_t *pause = json_object_get(before, "paused"), *last = json_object_get(pause, "last");
     const json_t *first = last ? last : pause;
@@ -233,7 +233,7 @@ static int check_move(const struct wait *w, const json_t *before, struct ctl_err
     return code;
 }
 
-static int resume(struct wait *w, struct ctl_error *e)
+static int resume(struct pause_wait *w, struct ctl_error *e)
 {
     if (change(w, true, e) || await_first(w, e)) {
         return e->code;
@@ -254,7 +254,7 @@ static int resume(struct wait *w, struct ctl_error *e)
 int pauses_change_lock(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                        struct ctl_error *e)
 {
-    struct wait w = {.ctl = ctl, .inv = inv, .request.timeout_ms = command_timeout(ctl, inv)};
+    struct pause_wait w = {.ctl = ctl, .inv = inv, .request.timeout_ms = command_timeout(ctl, inv)};
     int code = lock_name_read(inv->args[0], &w.request.key, e);
 
     (void)snprintf(w.request.command, sizeof w.request.command, "%s-lock", inv->command->name);
@@ -298,7 +298,7 @@ static void put_resumed(const json_t *lock, struct buf *out)
                waiting == 1 ? "" : "s");
 }
 
-void render_pause(const struct result *r, struct buf *out)
+void render_pause(const struct command_result *r, struct buf *out)
 {
     struct buf name = BUF_INIT;
 

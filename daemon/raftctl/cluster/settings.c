@@ -28,7 +28,7 @@ int fill_log_level(const struct invocation *inv, struct admin_request *req, stru
     return 0;
 }
 
-void render_log_level(const struct result *r, struct buf *out)
+void render_log_level(const struct command_result *r, struct buf *out)
 {
     enum log_level level = LOG_INFO;
 
@@ -51,7 +51,7 @@ static void put_keys(struct buf *out, const char *title, const json_t *keys)
     }
 }
 
-void render_reload(const struct result *r, struct buf *out)
+void render_reload(const struct command_result *r, struct buf *out)
 {
     const json_t *changed = json_object_get(r->answer, "changed");
     const json_t *waiting = json_object_get(r->answer, "needs_restart");

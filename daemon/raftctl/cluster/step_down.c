@@ -51,7 +51,7 @@ static const char *place_of(const json_t *holder, struct buf *out)
 
 /* ---- Waiting for the next holder ---- */
 
-struct wait {
+struct holder_wait {
     struct ctl *ctl;
     struct blob *name;
     const json_t *previous;
@@ -62,20 +62,20 @@ struct wait {
     bool answers_extend_limit; /* each answer of raftd restarts the time limit */
 };
 
-static bool has_left(const struct wait *w)
+static bool has_left(const struct holder_wait *w)
 {
     return !is_same(w->now, w->previous) || is_same(w->previous, w->chosen);
 }
 
 /* Returns true if the chosen candidate holds the lock and is still starting. A holder whose check
  * fails does not count, because it has used up its time and may never become ready. */
-static bool is_starting(const struct wait *w)
+static bool is_starting(const struct holder_wait *w)
 {
     return is_same(w->now, w->chosen) && json_object_get(w->now, "starting") &&
            !answer_says(w->now, "failing");
 }
 
-static int poll_holder(struct wait *w, struct ctl_error *e)
+static int poll_holder(struct holder_wait *w, struct ctl_error *e)
 {
     json_t *now = command_query(w->ctl, "holder", (struct admin_request){.key = w->name}, e);
 
@@ -87,7 +87,7 @@ static int poll_holder(struct wait *w, struct ctl_error *e)
     return 0;
 }
 
-static const char *what_is_awaited(const struct wait *w, struct buf *out)
+static const char *what_is_awaited(const struct holder_wait *w, struct buf *out)
 {
     if (has_left(w)) {
         buf_put_str(out, "the new holder on ");
@@ -107,7 +107,7 @@ static const char *what_is_awaited(const struct wait *w, struct buf *out)
 
 /* Prints what the command is waiting for, if that differs from the last note, which is kept in
  * `printed`. */
-static void print_wait_phase(const struct wait *w, struct buf *printed)
+static void print_wait_phase(const struct holder_wait *w, struct buf *printed)
 {
     struct buf text = BUF_INIT;
 
@@ -118,7 +118,7 @@ static void print_wait_phase(const struct wait *w, struct buf *printed)
     *printed = text;
 }
 
-static int give_up(const struct wait *w, struct ctl_error *e)
+static int give_up(const struct holder_wait *w, struct ctl_error *e)
 {
     struct human_text waited = human_duration_text(w->limit_ms);
     struct buf text = BUF_INIT;
@@ -138,7 +138,7 @@ static int give_up(const struct wait *w, struct ctl_error *e)
     return e->code;
 }
 
-static int poll_until_moved(struct wait *w, struct buf *printed, struct ctl_error *e)
+static int poll_until_moved(struct holder_wait *w, struct buf *printed, struct ctl_error *e)
 {
     uint64_t deadline = ctl_deadline(w->limit_ms);
 
@@ -164,7 +164,7 @@ static int poll_until_moved(struct wait *w, struct buf *printed, struct ctl_erro
  * --timeout, the limit includes two TTLs, because a new leader may restart the lease. A holder that
  * was asked to step down renews its lease while it stops, so only its own --grace limits that
  * wait. */
-static int await_next(struct wait *w, const struct invocation *inv, struct ctl_error *e)
+static int await_next(struct holder_wait *w, const struct invocation *inv, struct ctl_error *e)
 {
     struct buf printed = BUF_INIT;
 
@@ -185,7 +185,7 @@ int evict_holder(struct ctl *ctl, const struct invocation *inv, struct buf *answ
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = fill_holder(inv, &req, e);
     json_t *evicted = code ? NULL : command_ask_json(ctl, inv->command, &req, e);
-    struct wait w = {.ctl = ctl, .name = req.key, .previous = evicted, .began = mono_now_ms()};
+    struct holder_wait w = {.ctl = ctl, .name = req.key, .previous = evicted, .began = mono_now_ms()};
 
     code = evicted ? 0 : e->code;
     if (code == 0 && !inv->set[OPT_NO_WAIT]) {
@@ -198,7 +198,7 @@ int evict_holder(struct ctl *ctl, const struct invocation *inv, struct buf *answ
     return code;
 }
 
-void render_evict(const struct result *r, struct buf *out)
+void render_evict(const struct command_result *r, struct buf *out)
 {
     const json_t *next = json_object_get(r->answer, "next");
 
@@ -248,7 +248,7 @@ bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct b
 /* Fills `e` with the error that the chosen candidate does not hold the lock after the move, and
  * returns the code. Its program may have failed at once, or another move may have chosen a
  * different candidate. */
-static int missed_chosen(const struct wait *w, struct ctl_error *e)
+static int missed_chosen(const struct holder_wait *w, struct ctl_error *e)
 {
     struct buf chosen = BUF_INIT, now = BUF_INIT;
 
@@ -263,7 +263,7 @@ static int missed_chosen(const struct wait *w, struct ctl_error *e)
     return e->code;
 }
 
-static int await_chosen(struct wait *w, const struct invocation *inv, json_t *move,
+static int await_chosen(struct holder_wait *w, const struct invocation *inv, json_t *move,
                         struct ctl_error *e)
 {
     w->previous = json_object_get(move, "from");
@@ -293,7 +293,7 @@ static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin
                      struct buf *answer, struct ctl_error *e)
 {
     struct command command = *inv->command;
-    struct wait w = {.ctl = ctl, .began = mono_now_ms()};
+    struct holder_wait w = {.ctl = ctl, .began = mono_now_ms()};
     int code = lock_name_read(inv->text[OPT_LOCK], &req->key, e);
 
     command.unanswered = "The lock may or may not move: see raftctl holder";
@@ -373,7 +373,7 @@ int hand_over_role(struct ctl *ctl, const struct invocation *inv, struct buf *an
     return code;
 }
 
-void render_move(const struct result *r, struct buf *out)
+void render_move(const struct command_result *r, struct buf *out)
 {
     const json_t *from = json_object_get(r->answer, "from"), *to = json_object_get(r->answer, "to");
     const json_t *took = json_object_get(r->answer, "took_ms");

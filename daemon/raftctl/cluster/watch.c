@@ -115,7 +115,7 @@ uint64_t wait_target(const json_t *status)
     return target;
 }
 
-struct wait {
+struct condition_wait {
     struct ctl *ctl;
     const struct command *command;
     enum wait_for what;
@@ -128,7 +128,7 @@ struct wait {
     uint64_t target;     /* the index that this node has to apply; 0: not known yet */
     char last[1024];     /* the last state of this node, as text */
     uint32_t leader;     /* the leader in that state; 0 if none */
-    struct progress progress;
+    struct progress_line progress;
     struct buf words; /* progress to print on stderr */
     bool met;
     bool refused;             /* permission was refused once */
@@ -137,7 +137,7 @@ struct wait {
 
 /* Shows on a terminal what the command waits for. `answers` is false if raftd is unreachable. The
  * line is overwritten, so it has to be shorter than the terminal's width. */
-static void show(struct wait *w, bool answers)
+static void show(struct condition_wait *w, bool answers)
 {
     char words[80] = "waiting for raftd, which does not answer (systemctl status raftd) ...";
 
@@ -150,7 +150,7 @@ static void show(struct wait *w, bool answers)
     ctl_say(&w->words);
 }
 
-static void remember(struct wait *w, const json_t *answer)
+static void remember(struct condition_wait *w, const json_t *answer)
 {
     struct buf line = BUF_INIT;
 
@@ -160,7 +160,7 @@ static void remember(struct wait *w, const json_t *answer)
     buf_done(&line);
 }
 
-static void take_status(struct wait *w, const json_t *status)
+static void take_status(struct condition_wait *w, const json_t *status)
 {
     w->status_open = false;
     w->status_due = mono_now_ms() + STATUS_EVERY_MS;
@@ -182,7 +182,7 @@ static void take_status(struct wait *w, const json_t *status)
 /* Returns an error if this node has been removed, so that the condition can never be met, and
  * otherwise 0. No other state is final: an empty node can be added, and a learner can be
  * promoted. */
-static int check_goal(const struct wait *w, const json_t *answer, struct ctl_error *e)
+static int check_goal(const struct condition_wait *w, const json_t *answer, struct ctl_error *e)
 {
     return answer_is(answer, "state", "removed")
                ? ctl_fail(e, -RD_EREMOVED, "cannot wait for %s: this node was %s",
@@ -190,7 +190,7 @@ static int check_goal(const struct wait *w, const json_t *answer, struct ctl_err
                : 0;
 }
 
-static int take_reply(struct wait *w, const struct admin_reply *reply, struct ctl_error *e)
+static int take_reply(struct condition_wait *w, const struct admin_reply *reply, struct ctl_error *e)
 {
     if (reply->code) {
         int code = command_refused(w->command, reply, e);
@@ -226,7 +226,7 @@ static int sent(int code)
 
 /* Does one step of the wait: sends a `status` request if one is due, and otherwise handles one
  * reply. */
-static int wait_step(struct wait *w, struct ctl_error *e)
+static int wait_step(struct condition_wait *w, struct ctl_error *e)
 {
     bool asks = w->needs_status && !w->status_open;
     uint64_t until = mono_earlier(w->deadline, progress_due(&w->progress));
@@ -253,7 +253,7 @@ static int wait_step(struct wait *w, struct ctl_error *e)
     return code;
 }
 
-static int connect_again(struct wait *w, struct ctl_error *e)
+static int connect_again(struct condition_wait *w, struct ctl_error *e)
 {
     uint64_t until = mono_earlier(w->deadline, mono_now_ms() + RETRY_EVERY_MS);
     int code = client_open(w->ctl->socket, until, &w->ctl->client, e);
@@ -267,7 +267,7 @@ static int connect_again(struct wait *w, struct ctl_error *e)
 
 /* Closes the connection to an unreachable raftd, and sleeps before the next attempt. Returns 0, or
  * -RD_ETIMEOUT after the deadline. */
-static int wait_for_raftd(struct wait *w, struct ctl_error *e)
+static int wait_for_raftd(struct condition_wait *w, struct ctl_error *e)
 {
     uint64_t now = mono_now_ms();
 
@@ -286,7 +286,7 @@ static int wait_for_raftd(struct wait *w, struct ctl_error *e)
 
 /* Fills `e` with the timeout error, including the last known state, and returns its code. On entry,
  * `e` has the last error. */
-static int give_up(struct wait *w, struct ctl_error *e)
+static int give_up(struct condition_wait *w, struct ctl_error *e)
 {
     const char *why = w->absence.code ? w->absence.message : w->last;
 
@@ -300,7 +300,7 @@ static int give_up(struct wait *w, struct ctl_error *e)
     return e->code;
 }
 
-static int print_waited(const struct wait *w, struct ctl_error *e)
+static int print_waited(const struct condition_wait *w, struct ctl_error *e)
 {
     uint64_t waited_ms = mono_now_ms() - w->started;
 
@@ -313,7 +313,7 @@ static int print_waited(const struct wait *w, struct ctl_error *e)
 
 int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct wait w = {.ctl = ctl,
+    struct condition_wait w = {.ctl = ctl,
                      .command = inv->command,
                      .what = (enum wait_for)inv->number[OPT_FOR],
                      .lock = inv->text[OPT_LOCK],

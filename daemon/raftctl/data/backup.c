@@ -21,11 +21,11 @@ enum {
     SERIES_MS = 15 * 60 * 1000, /* without a result by then, raftd counts the backup as failed */
 };
 
-struct taking {
+struct backup_download {
     struct ctl *ctl;
     const struct command *command;
     struct backup_writer file;
-    struct backup backup; /* set when the file is verified */
+    struct backup_info backup; /* set when the file is verified */
     uint64_t request;
     uint64_t progress_at; /* when to show progress; UINT64_MAX: never */
     bool has_shown_progress;
@@ -34,7 +34,7 @@ struct taking {
 
 /* ---- Progress ---- */
 
-static void show_progress(struct taking *t)
+static void show_progress(struct backup_download *t)
 {
     uint64_t now = mono_now_ms();
 
@@ -58,7 +58,7 @@ static bool says_unconfirmed(const struct blob *result)
 
 /* Handles one reply to the backup request, and appends its piece to the file. Returns 0, 1 after
  * the last reply, or a negative code. */
-static int take_reply(struct taking *t, const struct admin_reply *reply, struct ctl_error *e)
+static int take_reply(struct backup_download *t, const struct admin_reply *reply, struct ctl_error *e)
 {
     if (client_is_refusal(reply) || (reply->id == t->request && reply->code)) {
         return command_refused(t->command, reply, e);
@@ -77,7 +77,7 @@ static int take_reply(struct taking *t, const struct admin_reply *reply, struct 
 }
 
 /* Receives the next reply, and shows progress meanwhile. */
-static int receive(struct taking *t, uint64_t deadline, struct admin_reply *reply,
+static int receive(struct backup_download *t, uint64_t deadline, struct admin_reply *reply,
                    struct ctl_error *e)
 {
     for (;;) {
@@ -92,7 +92,7 @@ static int receive(struct taking *t, uint64_t deadline, struct admin_reply *repl
 
 /* Requests a backup from raftd, and writes all of its pieces. The timeout applies to each piece,
  * because the total time depends on their number. */
-static int take_pieces(struct taking *t, struct ctl_error *e)
+static int take_pieces(struct backup_download *t, struct ctl_error *e)
 {
     const uint64_t timeout_ms = t->ctl->timeout_ms;
     struct admin_request request = {.command = "backup", .timeout_ms = (uint32_t)timeout_ms};
@@ -112,7 +112,7 @@ static int take_pieces(struct taking *t, struct ctl_error *e)
 
 /* Downloads a backup into a temporary file beside `path`, or into memory if `path` is NULL, and
  * verifies it. */
-static int take(struct taking *t, const char *path, struct ctl_error *e)
+static int take(struct backup_download *t, const char *path, struct ctl_error *e)
 {
     int code = backup_create(&t->file, path, e);
 
@@ -126,7 +126,7 @@ static int take(struct taking *t, const char *path, struct ctl_error *e)
 
 /* Fails if no leader has confirmed that the backup has the latest writes. Call this after the
  * backup is written to `name`, because it may be the last copy of the data. */
-static int check_confirmed(const struct taking *t, const char *name, struct ctl_error *e)
+static int check_confirmed(const struct backup_download *t, const char *name, struct ctl_error *e)
 {
     if (!t->is_unconfirmed) {
         return 0;
@@ -140,7 +140,7 @@ static int check_confirmed(const struct taking *t, const char *name, struct ctl_
 
 /* Prints the result of a backup. `removed` is the number of older backups that were deleted, or
  * NULL without --keep. */
-static int print(const struct taking *t, const char *name, const uint64_t *removed,
+static int print(const struct backup_download *t, const char *name, const uint64_t *removed,
                  struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
@@ -163,7 +163,7 @@ static int print(const struct taking *t, const char *name, const uint64_t *remov
     return ctl_print_result(t->ctl, &out, e);
 }
 
-static int to_file(struct taking *t, const char *path, struct ctl_error *e)
+static int to_file(struct backup_download *t, const char *path, struct ctl_error *e)
 {
     int code = take(t, path, e);
 
@@ -172,7 +172,7 @@ static int to_file(struct taking *t, const char *path, struct ctl_error *e)
     return code ? code : print(t, path, NULL, e);
 }
 
-static int to_stdout(struct taking *t, struct ctl_error *e)
+static int to_stdout(struct backup_download *t, struct ctl_error *e)
 {
     if (isatty(STDOUT_FILENO)) {
         return ctl_fail(e, -RD_EUSAGE,
@@ -187,7 +187,7 @@ static int to_stdout(struct taking *t, struct ctl_error *e)
 }
 
 /* Takes a backup, and gives it its dated name in the directory of the series. */
-static int add_to_series(struct taking *t, struct series *series, struct ctl_error *e)
+static int add_to_series(struct backup_download *t, struct series *series, struct ctl_error *e)
 {
     const int code = take(t, buf_str(&series->stem), e);
 
@@ -195,7 +195,7 @@ static int add_to_series(struct taking *t, struct series *series, struct ctl_err
 }
 
 /* Drops the file and the connection, so that another backup can be taken. */
-static void forget(struct taking *t)
+static void forget(struct backup_download *t)
 {
     backup_close(&t->file);
     backup_done(&t->backup);
@@ -204,7 +204,7 @@ static void forget(struct taking *t)
 
 /* Removes old backups from a full disk, and tries again. It first takes a backup in memory, which
  * gives the cluster's id and shows that only the disk is at fault. */
-static int add_to_full_series(struct taking *t, struct series *series, uint64_t keep,
+static int add_to_full_series(struct backup_download *t, struct series *series, uint64_t keep,
                               uint64_t *removed, struct ctl_error *e)
 {
     forget(t);
@@ -241,7 +241,7 @@ static int add_to_full_series(struct taking *t, struct series *series, uint64_t 
                              : "Free space there: the newest intact backup always stays");
 }
 
-static int to_series(struct taking *t, const char *directory, uint64_t keep, struct ctl_error *e)
+static int to_series(struct backup_download *t, const char *directory, uint64_t keep, struct ctl_error *e)
 {
     struct series series;
     uint64_t removed = 0;
@@ -319,7 +319,7 @@ static int back_up(struct ctl *ctl, const struct invocation *inv, struct ctl_err
 {
     const char *path = inv->args[0];
     const uint64_t keep = inv->number[OPT_KEEP_NEWEST];
-    struct taking t = {.ctl = ctl, .command = inv->command, .file.fd = -1};
+    struct backup_download t = {.ctl = ctl, .command = inv->command, .file.fd = -1};
 
     if (!path[0]) {
         return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");

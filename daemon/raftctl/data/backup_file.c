@@ -37,7 +37,7 @@ static uint32_t sum_piece(uint32_t size, const void *piece)
 
 /* ---- Reading ---- */
 
-struct reader {
+struct backup_reader {
     const char *name;
     int fd;
     uint64_t at;      /* bytes read */
@@ -45,12 +45,12 @@ struct reader {
     uint64_t counted; /* bytes of all earlier pieces, as the tail counts them */
     struct buf buf;
     enum stream_kind kind; /* of the last piece; 0: none yet */
-    struct backup *backup;
+    struct backup_info *backup;
     struct audit *audit; /* of the rows so far */
     struct ctl_error *error;
 };
 
-static int damaged(struct reader *r, const char *why)
+static int damaged(struct backup_reader *r, const char *why)
 {
     return ctl_fail(r->error, -RD_EINVALID,
                     "%s is damaged at byte %" PRIu64 ": %s. Use another backup", r->name, r->piece,
@@ -58,7 +58,7 @@ static int damaged(struct reader *r, const char *why)
 }
 
 /* Reads `size` bytes, or fewer at the end of the file. Returns their number, or a negative code. */
-static ssize_t read_up_to(struct reader *r, void *out, size_t size)
+static ssize_t read_up_to(struct backup_reader *r, void *out, size_t size)
 {
     size_t done = 0;
 
@@ -77,7 +77,7 @@ static ssize_t read_up_to(struct reader *r, void *out, size_t size)
     return (ssize_t)done;
 }
 
-static int read_exactly(struct reader *r, void *out, size_t size)
+static int read_exactly(struct backup_reader *r, void *out, size_t size)
 {
     ssize_t n = read_up_to(r, out, size);
 
@@ -104,7 +104,7 @@ static bool is_compressed(const uint8_t *head)
     return false;
 }
 
-static int read_magic(struct reader *r, uint32_t *format)
+static int read_magic(struct backup_reader *r, uint32_t *format)
 {
     uint8_t head[MAGIC_SIZE] = {0};
     ssize_t n = read_up_to(r, head, sizeof head);
@@ -134,7 +134,7 @@ static int read_magic(struct reader *r, uint32_t *format)
 
 /* Reads the next piece into the buffer and verifies its checksum. Returns 1, 0 at the end of the
  * file, or a negative code. */
-static int read_piece(struct reader *r)
+static int read_piece(struct backup_reader *r)
 {
     uint8_t frame[FRAME_SIZE];
 
@@ -167,16 +167,16 @@ static int read_piece(struct reader *r)
 static int take_row(void *reader, const void *key, size_t key_size, const void *value,
                     size_t value_size)
 {
-    const struct reader *r = reader;
+    const struct backup_reader *r = reader;
 
     audit_count(r->audit, key, key_size, value, value_size, false);
     return r->backup->state ? state_load_row(r->backup->state, key, key_size, value, value_size)
                             : 0;
 }
 
-static int take_piece(struct reader *r)
+static int take_piece(struct backup_reader *r)
 {
-    struct backup *b = r->backup;
+    struct backup_info *b = r->backup;
     enum stream_kind kind = r->buf.data[0];
     const uint8_t *data = r->buf.data + 1;
     size_t size = r->buf.size - 1;
@@ -209,9 +209,9 @@ static int take_piece(struct reader *r)
     return code ? damaged(r, "the piece there is invalid") : 0;
 }
 
-static int take_end(struct reader *r)
+static int take_end(struct backup_reader *r)
 {
-    struct backup *b = r->backup;
+    struct backup_info *b = r->backup;
     const struct stream_head *h = &b->head;
 
     b->bytes = r->at;
@@ -230,12 +230,12 @@ static int take_end(struct reader *r)
     return 0;
 }
 
-static int read_backup(int fd, const char *name, bool keeps_rows, struct backup *out,
+static int read_backup(int fd, const char *name, bool keeps_rows, struct backup_info *out,
                        struct ctl_error *e)
 {
-    struct reader r = {.name = name, .fd = fd, .backup = out, .audit = audit_new(), .error = e};
+    struct backup_reader r = {.name = name, .fd = fd, .backup = out, .audit = audit_new(), .error = e};
 
-    *out = (struct backup){.state = keeps_rows ? state_new() : NULL};
+    *out = (struct backup_info){.state = keeps_rows ? state_new() : NULL};
     buf_reserve(&r.buf, 1);
     uint32_t format = 0;
     int code = read_magic(&r, &format);
@@ -254,7 +254,7 @@ static int read_backup(int fd, const char *name, bool keeps_rows, struct backup 
     return code;
 }
 
-static int read_path(const char *path, const char *name, bool keeps_rows, struct backup *out,
+static int read_path(const char *path, const char *name, bool keeps_rows, struct backup_info *out,
                      struct ctl_error *e)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -268,7 +268,7 @@ static int read_path(const char *path, const char *name, bool keeps_rows, struct
     return code;
 }
 
-int backup_check(const char *path, const char *name, struct backup *out, struct ctl_error *e)
+int backup_check(const char *path, const char *name, struct backup_info *out, struct ctl_error *e)
 {
     return read_path(path, name, false, out, e);
 }
@@ -278,7 +278,7 @@ const char *backup_file_name(const char *file)
     return strcmp(file, "-") == 0 ? "standard input" : file;
 }
 
-static int read_operand(const char *file, bool keeps_rows, struct backup *out, struct ctl_error *e)
+static int read_operand(const char *file, bool keeps_rows, struct backup_info *out, struct ctl_error *e)
 {
     if (!file[0]) {
         return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
@@ -293,24 +293,24 @@ static int read_operand(const char *file, bool keeps_rows, struct backup *out, s
     return read_backup(STDIN_FILENO, backup_file_name(file), keeps_rows, out, e);
 }
 
-int backup_check_file(const char *file, struct backup *out, struct ctl_error *e)
+int backup_check_file(const char *file, struct backup_info *out, struct ctl_error *e)
 {
     return read_operand(file, false, out, e);
 }
 
-int backup_load_file(const char *file, struct backup *out, struct ctl_error *e)
+int backup_load_file(const char *file, struct backup_info *out, struct ctl_error *e)
 {
     return read_operand(file, true, out, e);
 }
 
-void backup_done(struct backup *b)
+void backup_done(struct backup_info *b)
 {
     state_free(b->state);
     blob_unref(b->membership);
-    *b = (struct backup){0};
+    *b = (struct backup_info){0};
 }
 
-void backup_put_text(const struct backup *b, struct buf *out)
+void backup_put_text(const struct backup_info *b, struct buf *out)
 {
     buf_printf(out,
                "%" PRIu64 " bytes, %" PRIu64 " key%s, as of entry %" PRIu64 ", revision %" PRIu64
@@ -319,7 +319,7 @@ void backup_put_text(const struct backup *b, struct buf *out)
                UUID_TEXT(&b->origin.cluster));
 }
 
-json_t *backup_json(const struct backup *b)
+json_t *backup_json(const struct backup_info *b)
 {
     return json_pack("{s:I, s:I, s:I, s:I, s:s}", "index", (json_int_t)b->head.index, "revision",
                      (json_int_t)b->head.revision, "bytes", (json_int_t)b->bytes, "node_id",
@@ -468,7 +468,7 @@ static bool set_format(const struct backup_writer *w, unsigned level)
     return pwrite(w->fd, &format, sizeof format, sizeof magic) == sizeof format;
 }
 
-int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error *e)
+int backup_verify(struct backup_writer *w, struct backup_info *out, struct ctl_error *e)
 {
     if (lseek(w->fd, 0, SEEK_SET) != 0) {
         return cannot_write(w, errno, e);

@@ -24,7 +24,7 @@
 
 /* ---- Reading ---- */
 
-struct backup { /* complete and verified */
+struct backup_info { /* complete and verified */
     struct stream_origin origin;
     struct stream_head head; /* without its membership, which is in `membership` */
     struct blob *membership;
@@ -38,20 +38,20 @@ struct backup { /* complete and verified */
  * the digest of the rows. Errors call the file `name`, and give the offset. Returns 0, or a
  * negative code with nothing to free. It needs memory for only one piece, because it often runs
  * beside a raftd that has the same data. */
-int backup_check(const char *path, const char *name, struct backup *out, struct ctl_error *e);
-void backup_done(struct backup *b);
+int backup_check(const char *path, const char *name, struct backup_info *out, struct ctl_error *e);
+void backup_done(struct backup_info *b);
 
 /* These three take a FILE argument, where - is standard input. They return its name for messages,
  * verify it like backup_check(), and also load its rows into `out->state`. An empty name, or a
  * terminal as standard input, gives -RD_EUSAGE. */
 const char *backup_file_name(const char *file);
-int backup_check_file(const char *file, struct backup *out, struct ctl_error *e);
-int backup_load_file(const char *file, struct backup *out, struct ctl_error *e);
+int backup_check_file(const char *file, struct backup_info *out, struct ctl_error *e);
+int backup_load_file(const char *file, struct backup_info *out, struct ctl_error *e);
 
 /* Appends a description of the backup: "812 bytes, 3 keys, as of entry ...". */
-void backup_put_text(const struct backup *b, struct buf *out);
+void backup_put_text(const struct backup_info *b, struct buf *out);
 /* Returns a description of the backup as a JSON object, which the caller owns. */
-json_t *backup_json(const struct backup *b);
+json_t *backup_json(const struct backup_info *b);
 
 /* ---- Writing ---- */
 
@@ -67,7 +67,7 @@ struct backup_writer {
 int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e);
 int backup_add(struct backup_writer *w, const void *piece, size_t size, struct ctl_error *e);
 /* Verifies the written file as backup_check() does, and syncs it. The caller frees `out`. */
-int backup_verify(struct backup_writer *w, struct backup *out, struct ctl_error *e);
+int backup_verify(struct backup_writer *w, struct backup_info *out, struct ctl_error *e);
 /* Gives a verified file its final name, in the same directory. */
 int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e);
 /* Copies a verified backup to standard output. */

@@ -205,7 +205,7 @@ static int check_directory(const struct ctl *ctl, const char *data_dir, struct c
 
 /* ---- A backup ---- */
 
-static int print_backup(const struct ctl *ctl, const struct backup *b, struct ctl_error *e)
+static int print_backup(const struct ctl *ctl, const struct backup_info *b, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
@@ -224,7 +224,7 @@ static int print_backup(const struct ctl *ctl, const struct backup *b, struct ct
 
 static int check_backup(const struct ctl *ctl, const char *file, struct ctl_error *e)
 {
-    struct backup backup = {0};
+    struct backup_info backup = {0};
     int code = backup_check_file(file, &backup, e);
 
     if (code == -RD_EINVALID && (strcmp(file, "-") == 0 || access(file, F_OK) == 0)) {

@@ -17,7 +17,7 @@
 
 enum { REASON_SIZE = 4096 };
 
-struct shared { /* memory that the child writes and the parent reads */
+struct child_result { /* memory that the child writes and the parent reads */
     bool done;  /* the job has returned */
     int code;
     char reason[REASON_SIZE]; /* the first error that the child has logged */
@@ -79,7 +79,7 @@ static void become_owner(const char *data_dir)
 }
 
 [[noreturn]] static void run(const char *data_dir, child_job *job, const void *arg,
-                             struct shared *shared, int stderr_fd)
+                             struct child_result *shared, int stderr_fd)
 {
     if (dup2(stderr_fd, STDERR_FILENO) < 0) {
         _exit(1);
@@ -99,7 +99,7 @@ static void become_owner(const char *data_dir)
 
 /* Appends the first error that the child has logged, or else how it has ended. A child that exits from
  * a signal handler cannot log, and writes its last words to stderr. */
-static void read_reason(int stderr_fd, const struct shared *shared, int status, struct buf *out)
+static void read_reason(int stderr_fd, const struct child_result *shared, int status, struct buf *out)
 {
     char words[REASON_SIZE] = "";
 
@@ -119,9 +119,9 @@ static void read_reason(int stderr_fd, const struct shared *shared, int status, 
 int child_run(const char *data_dir, child_job *job, const void *arg, void *answer,
               size_t answer_size, struct buf *reason)
 {
-    size_t size = sizeof(struct shared) + answer_size;
+    size_t size = sizeof(struct child_result) + answer_size;
     int stderr_fd = memfd_create("raftctl-child", MFD_CLOEXEC);
-    struct shared *shared =
+    struct child_result *shared =
         mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
     if (stderr_fd < 0 || shared == MAP_FAILED) {

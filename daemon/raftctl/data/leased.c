@@ -6,8 +6,8 @@
 
 #include "base/utf8.h"
 
-struct search {
-    struct leased *found;
+struct leased_search {
+    struct leased_keys *found;
     bool wants_candidates;
 };
 
@@ -23,8 +23,8 @@ static void copy_name(const struct state_kv *kv, char name[LEASED_NAME_SIZE])
 
 static bool count_key(void *arg, const struct state_kv *kv)
 {
-    const struct search *search = arg;
-    struct leased *l = search->found;
+    const struct leased_search *search = arg;
+    struct leased_keys *l = search->found;
 
     if (kv->lease == 0 || (state_candidate_prefix(kv) > 0) != search->wants_candidates) {
         return true;
@@ -36,11 +36,11 @@ static bool count_key(void *arg, const struct state_kv *kv)
     return true;
 }
 
-void leased_find(const struct state *s, struct leased *out)
+void leased_find(const struct state *s, struct leased_keys *out)
 {
-    *out = (struct leased){0};
-    state_each(s, NULL, 0, NULL, 0, count_key, &(struct search){out, false});
-    state_each(s, NULL, 0, NULL, 0, count_key, &(struct search){out, true});
+    *out = (struct leased_keys){0};
+    state_each(s, NULL, 0, NULL, 0, count_key, &(struct leased_search){out, false});
+    state_each(s, NULL, 0, NULL, 0, count_key, &(struct leased_search){out, true});
 }
 
 static bool may_name_leader(const struct state_kv *kv)
@@ -71,7 +71,7 @@ bool leased_find_outdated(const struct state *s, char name[LEASED_NAME_SIZE])
     return name[0] != 0;
 }
 
-void leased_put_advice(const struct leased *l, bool are_stopped, struct buf *out)
+void leased_put_advice(const struct leased_keys *l, bool are_stopped, struct buf *out)
 {
     if (l->count > 0) {
         buf_printf(out, "\n%" PRIu64 " %s back, and may name an earlier leader:", l->count,
@@ -93,7 +93,7 @@ void leased_put_advice(const struct leased *l, bool are_stopped, struct buf *out
                      "old keys. Stop them on all hosts before raftd starts. Then");
 }
 
-json_t *leased_add_json(const struct leased *l, json_t *object)
+json_t *leased_add_json(const struct leased_keys *l, json_t *object)
 {
     json_t *names = json_array();
 

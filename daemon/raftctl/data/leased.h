@@ -12,7 +12,7 @@
 enum { LEASED_NAMES_MAX = 10, LEASED_NAME_BYTES = 100 };
 enum { LEASED_NAME_SIZE = LEASED_NAME_BYTES + sizeof "..." };
 
-struct leased { /* plain data, so a child can answer with it */
+struct leased_keys { /* plain data, so a child can answer with it */
     uint64_t count;
     uint32_t names_count;
     char names[LEASED_NAMES_MAX][LEASED_NAME_SIZE]; /* printable; may be cut short */
@@ -20,7 +20,7 @@ struct leased { /* plain data, so a child can answer with it */
 
 /* Counts the keys that have a lease, and collects the first names. The keys of lock candidates come
  * last, because their eviction makes them harmless. */
-void leased_find(const struct state *s, struct leased *out);
+void leased_find(const struct state *s, struct leased_keys *out);
 
 /* Finds a key from which an application could choose a leader that has outdated data. That is a key
  * with a lease that belongs to no lock, or the record in which LavinMQ or the barrier for DRBD keeps
@@ -30,8 +30,8 @@ bool leased_find_outdated(const struct state *s, char name[LEASED_NAME_SIZE]);
 /* Appends lines that name the leased keys and point to the steps in the manual. Each line begins
  * with a newline. `are_stopped` means that the user has confirmed that the applications are
  * stopped. */
-void leased_put_advice(const struct leased *l, bool are_stopped, struct buf *out);
+void leased_put_advice(const struct leased_keys *l, bool are_stopped, struct buf *out);
 /* Adds `leased_keys` and `leased_keys_count` to the object, and returns it. */
-json_t *leased_add_json(const struct leased *l, json_t *object);
+json_t *leased_add_json(const struct leased_keys *l, json_t *object);
 
 #endif

@@ -77,7 +77,7 @@ int new_store_create(const void *founding, void *answer)
     struct founding_writer w = {.founding = f};
 
     (void)answer;
-    const struct store_beginning b = {.id = f->self.id,
+    const struct store_initial_data b = {.id = f->self.id,
                                       .cluster = f->cluster,
                                       .applied = {.at = f->at,
                                                .revision = state_revision(f->state),

@@ -70,20 +70,20 @@ static int check_short(uint64_t chosen, uint64_t stored, struct ctl_error *e)
     return 0;
 }
 
-struct numbers_wish numbers_wish(const struct invocation *inv)
+struct counters_options numbers_wish(const struct invocation *inv)
 {
-    return (struct numbers_wish){.revision = options_number(inv, OPT_REVISION, 0),
+    return (struct counters_options){.revision = options_number(inv, OPT_REVISION, 0),
                                  .term = options_number(inv, OPT_TERM, 0),
                                  .is_short = inv->set[OPT_REVISION] && !inv->number[OPT_REVISION]};
 }
 
-int numbers_choose(const struct numbers_wish *wish, const struct numbers_stored *stored,
-                   struct numbers *out, struct ctl_error *e)
+int numbers_choose(const struct counters_options *wish, const struct counters_stored *stored,
+                   struct counters *out, struct ctl_error *e)
 {
     const uint64_t ms = mono_wall_ms();
     int code = 0;
 
-    *out = (struct numbers){.revision = wish->revision, .term = wish->term ? wish->term : ms / 10};
+    *out = (struct counters){.revision = wish->revision, .term = wish->term ? wish->term : ms / 10};
     if (!wish->revision && !wish->is_short &&
         (stored->revision >= SHORT_MAX || release_chose_long_revisions(stored->version))) {
         out->revision = ms * 1000;

@@ -18,25 +18,25 @@
     "have seen such fences after an earlier restore or recover. APISIX needs at most 14 digits: "  \
     "if no client has seen a fence of 16 digits, give --revision short."
 
-struct numbers_wish {        /* the options of the command */
+struct counters_options {        /* the options of the command */
     uint64_t revision, term; /* 0: take the number from the clock */
     bool is_short;           /* --revision short */
 };
 
-struct numbers_stored {
+struct counters_stored {
     uint64_t revision, term;
     const char *version; /* of the raftd that last wrote the data; "": unknown */
 };
 
-struct numbers {
+struct counters {
     uint64_t revision, term;
     bool could_be_short; /* only the version of the data has made the revision long */
 };
 
-struct numbers_wish numbers_wish(const struct invocation *inv);
+struct counters_options numbers_wish(const struct invocation *inv);
 /* Chooses the new revision and term. The revision has at most 14 digits, unless clients may have
  * seen a longer one. Fails if a number is not above that of the data, or is too high. */
-int numbers_choose(const struct numbers_wish *wish, const struct numbers_stored *stored,
-                   struct numbers *out, struct ctl_error *e);
+int numbers_choose(const struct counters_options *wish, const struct counters_stored *stored,
+                   struct counters *out, struct ctl_error *e);
 
 #endif

@@ -11,14 +11,14 @@
 
 #define SERVICE_USER "raftd"
 
-struct owner owner_caller(void)
+struct data_owner owner_caller(void)
 {
-    return (struct owner){.user = geteuid(), .group = getegid()};
+    return (struct data_owner){.user = geteuid(), .group = getegid()};
 }
 
-struct owner owner_of(const char *data_dir)
+struct data_owner owner_of(const char *data_dir)
 {
-    struct owner o = owner_caller();
+    struct data_owner o = owner_caller();
     struct account found;
     struct stat st;
     int code;
@@ -27,14 +27,14 @@ struct owner owner_of(const char *data_dir)
         return o;
     }
     if (stat(data_dir, &st) == 0 && st.st_uid != 0) {
-        o = (struct owner){.user = st.st_uid, .group = st.st_gid};
+        o = (struct data_owner){.user = st.st_uid, .group = st.st_gid};
         (void)snprintf(o.name, sizeof o.name, "%u", (unsigned)o.user);
         code = accounts_user(NULL, o.user, &found);
     } else {
         code = accounts_user(SERVICE_USER, 0, &found);
     }
     if (code == 0) {
-        o = (struct owner){.user = found.user, .group = found.group};
+        o = (struct data_owner){.user = found.user, .group = found.group};
         (void)snprintf(o.name, sizeof o.name, "%.*s", (int)sizeof o.name - 1, found.name);
     }
     return o;
@@ -47,7 +47,7 @@ static bool may(const char *path, int mode)
     return access(path, mode) == 0 || errno == ENOENT;
 }
 
-bool owner_may(const struct owner *o, const char *path, int mode)
+bool owner_may(const struct data_owner *o, const char *path, int mode)
 {
     int status = 0;
 
@@ -62,7 +62,7 @@ bool owner_may(const struct owner *o, const char *path, int mode)
     return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-int owner_make_data_dir(const struct owner *o, const char *data_dir, struct ctl_error *e)
+int owner_make_data_dir(const struct data_owner *o, const char *data_dir, struct ctl_error *e)
 {
     return place_make_dir(data_dir, (struct file_permissions){o->user, o->group, 0700}, e);
 }

@@ -6,25 +6,25 @@
 
 #include "client/error.h"
 
-struct owner {
+struct data_owner {
     uid_t user;
     gid_t group;
     char name[64]; /* "" if the user is the caller */
 };
 
-struct owner owner_caller(void);
+struct data_owner owner_caller(void);
 
 /* Returns the user that raftd will run as. For a normal caller, that is the caller. For root, it is
  * the owner of the data directory unless that is root, else the user raftd if it exists, else
  * root. */
-struct owner owner_of(const char *data_dir);
+struct data_owner owner_of(const char *data_dir);
 
 /* Returns true if the user may access the path with `mode`, as in access(). For a path that does
  * not exist, it returns whether the user may enter its last existing directory. */
-bool owner_may(const struct owner *o, const char *path, int mode);
+bool owner_may(const struct data_owner *o, const char *path, int mode);
 
 /* Creates the data directory unless it exists. If it belongs to root, it is given to the user `o`.
  * Returns 0, or a negative code and the error. */
-int owner_make_data_dir(const struct owner *o, const char *data_dir, struct ctl_error *e);
+int owner_make_data_dir(const struct data_owner *o, const char *data_dir, struct ctl_error *e);
 
 #endif

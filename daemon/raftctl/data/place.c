@@ -45,8 +45,8 @@ static int make_dir(int dir, const char *name, mode_t mode)
 
 /* ---- Resolving a path ---- */
 
-struct walk {
-    struct place *place;
+struct path_walk {
+    struct file_place *place;
     char rest[2 * PATH_MAX];
     bool make_dirs, is_done;
     bool has_foreign_link;
@@ -55,7 +55,7 @@ struct walk {
 
 /* Makes `dir` the current directory of the place, and appends `name` to its path. The name "" is
  * the root. */
-static void enter(struct place *p, int dir, const char *name)
+static void enter(struct file_place *p, int dir, const char *name)
 {
     const size_t used = *name ? strlen(p->dir_path) : 0;
 
@@ -66,7 +66,7 @@ static void enter(struct place *p, int dir, const char *name)
     }
 }
 
-static int follow(struct walk *w, int link)
+static int follow(struct path_walk *w, int link)
 {
     char target[PATH_MAX];
     const uid_t owner = w->place->st.st_uid;
@@ -92,7 +92,7 @@ static int follow(struct walk *w, int link)
 }
 
 /* Moves the next component of the remaining path into the place's `name`. */
-static int take_name(struct walk *w)
+static int take_name(struct path_walk *w)
 {
     const char *name = w->rest + strspn(w->rest, "/");
     const size_t size = strcspn(name, "/");
@@ -106,9 +106,9 @@ static int take_name(struct walk *w)
     return 0;
 }
 
-static int step(struct walk *w)
+static int step(struct path_walk *w)
 {
-    struct place *p = w->place;
+    struct file_place *p = w->place;
     const bool is_last = !w->rest[strspn(w->rest, "/")];
     int fd = openat(p->dir, p->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
     int error = fd < 0 ? errno : 0;
@@ -139,12 +139,12 @@ static int step(struct walk *w)
     return error;
 }
 
-int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_error *e)
+int place_open(const char *path, bool make_dirs, struct file_place *out, struct ctl_error *e)
 {
-    struct walk w = {.place = out, .make_dirs = make_dirs};
+    struct path_walk w = {.place = out, .make_dirs = make_dirs};
     int error = strlen(path) < PATH_MAX ? 0 : ENAMETOOLONG;
 
-    *out = (struct place){.dir = open(*path == '/' ? "/" : ".", O_PATH | O_CLOEXEC)};
+    *out = (struct file_place){.dir = open(*path == '/' ? "/" : ".", O_PATH | O_CLOEXEC)};
     out->dir_path[0] = *path == '/' ? '/' : 0;
     (void)snprintf(w.rest, sizeof w.rest, "%s", path);
     while (!error && !w.is_done) {
@@ -166,7 +166,7 @@ int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_e
     return fail(e, error, make_dirs ? "write" : "reach", path);
 }
 
-void place_close(struct place *p)
+void place_close(struct file_place *p)
 {
     fd_close(p->dir);
     p->dir = -1;
@@ -182,7 +182,7 @@ bool place_is_same(const char *a, const char *b)
            (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
-static bool is_mounted(const struct place *p)
+static bool is_mounted(const struct file_place *p)
 {
     struct statx stx;
 
@@ -192,7 +192,7 @@ static bool is_mounted(const struct place *p)
 
 int place_check(const char *path, struct ctl_error *e)
 {
-    struct place p;
+    struct file_place p;
     int code = place_open(path, false, &p, e);
 
     if (code) {
@@ -212,7 +212,7 @@ int place_check(const char *path, struct ctl_error *e)
 
 int place_read(const char *path, struct ctl_error *e)
 {
-    struct place p;
+    struct file_place p;
 
     if (place_open(path, false, &p, e)) {
         return e->code;
@@ -226,7 +226,7 @@ int place_read(const char *path, struct ctl_error *e)
 
 /* Copies the old file's access control list to `fd`. Does nothing without /proc, or if there is no
  * such list. */
-static void copy_acl(const struct place *p, int fd)
+static void copy_acl(const struct file_place *p, int fd)
 {
     char path[NAME_SIZE];
     char acl[4096];
@@ -238,7 +238,7 @@ static void copy_acl(const struct place *p, int fd)
     }
 }
 
-static int set_permissions(const struct place *p, const struct place_content *c, int fd)
+static int set_permissions(const struct file_place *p, const struct place_content *c, int fd)
 {
     const bool keeps = c->keeps_permissions && p->exists;
     const struct file_permissions r =
@@ -254,7 +254,7 @@ static int set_permissions(const struct place *p, const struct place_content *c,
     return 0;
 }
 
-static int write_draft(const struct place *p, const char *draft, const struct place_content *c)
+static int write_draft(const struct file_place *p, const char *draft, const struct place_content *c)
 {
     (void)unlinkat(p->dir, draft, 0); /* of an interrupted command */
     int fd = openat(p->dir, draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -282,7 +282,7 @@ static int move(int dir, const char *from, const char *to, bool is_new)
 int place_write(const char *path, const struct place_content *content, struct ctl_error *e)
 {
     char draft[NAME_SIZE];
-    struct place p;
+    struct file_place p;
     int code = place_open(path, true, &p, e);
 
     if (code) {
@@ -311,7 +311,7 @@ int place_write(const char *path, const struct place_content *content, struct ct
 int place_set_aside(const char *path, const char *suffix, struct ctl_error *e)
 {
     char name[NAME_SIZE];
-    struct place p;
+    struct file_place p;
 
     if (place_open(path, false, &p, e)) {
         return e->code;
@@ -327,7 +327,7 @@ int place_set_aside(const char *path, const char *suffix, struct ctl_error *e)
 
 int place_remove(const char *path, struct ctl_error *e)
 {
-    struct place p;
+    struct file_place p;
 
     if (place_open(path, false, &p, e)) {
         return e->code;
@@ -358,7 +358,7 @@ static int give_dir(int dir, const char *name, struct file_permissions permissio
 
 /* Creates a directory for another user under a temporary name, and renames it once it has its
  * owner. */
-static int make_given_dir(const struct place *p, struct file_permissions permissions)
+static int make_given_dir(const struct file_place *p, struct file_permissions permissions)
 {
     char draft[NAME_SIZE];
 
@@ -370,7 +370,7 @@ static int make_given_dir(const struct place *p, struct file_permissions permiss
 
 int place_make_dir(const char *path, struct file_permissions permissions, struct ctl_error *e)
 {
-    struct place p;
+    struct file_place p;
     int error = 0;
 
     if (place_open(path, true, &p, e)) {

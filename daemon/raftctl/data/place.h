@@ -14,7 +14,7 @@
 #include "base/buf.h"
 #include "client/error.h"
 
-struct place {
+struct file_place {
     int dir;      /* O_PATH. If directories are missing, the last one that exists */
     bool has_dir; /* no directory is missing */
     bool exists;
@@ -31,8 +31,8 @@ struct file_permissions {
 
 /* Resolves a path, and opens its directory. With `make_dirs`, missing directories are created. Call
  * place_close() after a success. */
-int place_open(const char *path, bool make_dirs, struct place *out, struct ctl_error *e);
-void place_close(struct place *p);
+int place_open(const char *path, bool make_dirs, struct file_place *out, struct ctl_error *e);
+void place_close(struct file_place *p);
 
 /* Returns true if the paths are equal or lead to the same file. */
 bool place_is_same(const char *a, const char *b);

@@ -21,25 +21,25 @@ struct survivor {
     char address[RAFT_ADDRESS_SIZE]; /* "": unchanged */
 };
 
-struct asked {
+struct recover_request {
     const char *data_dir;
     bool force;
-    struct numbers_wish wish;
+    struct counters_options wish;
     uint32_t count;
     struct survivor members[RAFT_VOTERS_MAX];
 };
 
-struct plan { /* the answer of the child */
+struct recover_plan { /* the answer of the child */
     struct dir_summary summary;
     struct raft_membership after;
-    struct numbers numbers;
-    struct leased leased;
+    struct counters numbers;
+    struct leased_keys leased;
     struct ctl_error refused; /* code 0: the recovery is possible */
 };
 
 /* ---- Arguments ---- */
 
-static const struct survivor *listed(const struct asked *a, raft_id id)
+static const struct survivor *listed(const struct recover_request *a, raft_id id)
 {
     for (uint32_t i = 0; i < a->count; i++) {
         if (a->members[i].id == id) {
@@ -50,7 +50,7 @@ static const struct survivor *listed(const struct asked *a, raft_id id)
 }
 
 /* Parses one item of --members, "3" or "3@10.0.0.3:7400", and adds it to the survivors. */
-static int add_member(struct asked *a, char *text, struct ctl_error *e)
+static int add_member(struct recover_request *a, char *text, struct ctl_error *e)
 {
     char *address = text + strspn(text, " "); /* allows "1, 3" */
     const char *number = strsep(&address, "@");
@@ -74,7 +74,7 @@ static int add_member(struct asked *a, char *text, struct ctl_error *e)
     return address ? changes_take_address(address, s->address, e) : 0;
 }
 
-static int parse_members(const char *list, struct asked *a, struct ctl_error *e)
+static int parse_members(const char *list, struct recover_request *a, struct ctl_error *e)
 {
     char *text = mem_strdup(list);
     char *next = text;
@@ -105,7 +105,7 @@ static const char *put_members(const struct raft_membership *m,
     return buf_str(out);
 }
 
-static int check_data(const struct asked *a, const struct dir_summary *l, struct ctl_error *e)
+static int check_data(const struct recover_request *a, const struct dir_summary *l, struct ctl_error *e)
 {
     raft_id id = l->found.id;
 
@@ -137,7 +137,7 @@ static int check_data(const struct asked *a, const struct dir_summary *l, struct
 }
 
 /* Fails unless each node of --members is a member that has joined, and this node is among them. */
-static int check_listed(const struct asked *a, const struct dir_summary *l, struct ctl_error *e)
+static int check_listed(const struct recover_request *a, const struct dir_summary *l, struct ctl_error *e)
 {
     for (const struct survivor *s = a->members; s < a->members + a->count; s++) {
         const struct raft_member *member = membership_find(&l->membership, s->id);
@@ -166,7 +166,7 @@ static int check_listed(const struct asked *a, const struct dir_summary *l, stru
 }
 
 /* Fails if two of the remaining members would have the same address. */
-static int check_addresses(struct plan *p)
+static int check_addresses(struct recover_plan *p)
 {
     const struct raft_membership *m = &p->after;
 
@@ -185,7 +185,7 @@ static int check_addresses(struct plan *p)
 
 /* Computes the new membership: the listed members become the voters, and the others get a
  * tombstone. */
-static int make_plan(const struct asked *a, struct plan *p)
+static int make_plan(const struct recover_request *a, struct recover_plan *p)
 {
     const struct raft_membership *before = &p->summary.membership;
     struct raft_membership *m = &p->after;
@@ -276,7 +276,7 @@ static int entry_cb(void *arg, const struct raft_entry *entry)
 /* Replaces the log by a checkpoint of the recovered state, with the new membership, term and
  * revision. No log entry can raise the revision, so the other survivors have to get the state as a
  * snapshot. */
-static int write_snapshot(struct store_offline *o, const struct plan *p, struct replay *r)
+static int write_snapshot(struct store_offline *o, const struct recover_plan *p, struct replay *r)
 {
     replay_membership(r, &p->after);
     eviction_after_loss(r->state, p->numbers.revision, &r->rows);
@@ -298,7 +298,7 @@ static int write_snapshot(struct store_offline *o, const struct plan *p, struct 
 
 /* Replays the whole log, chooses the new revision and term, and with --force writes the result.
  * Without --force, it only finds out whether that is possible. */
-static int carry_out(struct store_offline *o, const struct asked *a, struct plan *p)
+static int carry_out(struct store_offline *o, const struct recover_request *a, struct recover_plan *p)
 {
     struct replay r = {.state = state_new(),
                        .anew = p->summary.state_is_bad || p->summary.found.applied.at.index == 0,
@@ -307,7 +307,7 @@ static int carry_out(struct store_offline *o, const struct asked *a, struct plan
 
     code = code ? code : store_offline_entries(o, entry_cb, &r);
     if (code == 0) {
-        const struct numbers_stored stored = {state_revision(r.state), p->summary.found.term,
+        const struct counters_stored stored = {state_revision(r.state), p->summary.found.term,
                                               p->summary.found.used_by};
         code = numbers_choose(&a->wish, &stored, &p->numbers, &p->refused);
         leased_find(r.state, &p->leased);
@@ -322,8 +322,8 @@ static int carry_out(struct store_offline *o, const struct asked *a, struct plan
 
 static int job(const void *arg, void *answer)
 {
-    const struct asked *a = arg;
-    struct plan *p = answer;
+    const struct recover_request *a = arg;
+    struct recover_plan *p = answer;
     struct store_offline *o;
     int code = store_offline_open(a->data_dir, a->force, &o);
 
@@ -343,7 +343,7 @@ static int job(const void *arg, void *answer)
 
 /* Prints the advice about leased keys. It prints each line separately, because ctl_note() shows a
  * line feed as '?'. */
-static void print_advice(const struct ctl *ctl, const struct leased *leased)
+static void print_advice(const struct ctl *ctl, const struct leased_keys *leased)
 {
     struct buf advice = BUF_INIT;
 
@@ -354,7 +354,7 @@ static void print_advice(const struct ctl *ctl, const struct leased *leased)
     buf_done(&advice);
 }
 
-static int refuse_unforced(const struct ctl *ctl, const struct asked *a, const struct plan *p,
+static int refuse_unforced(const struct ctl *ctl, const struct recover_request *a, const struct recover_plan *p,
                            struct ctl_error *e)
 {
     const struct store_found *f = &p->summary.found;
@@ -405,9 +405,9 @@ static json_t *ids_json(const struct raft_membership *m)
     return list;
 }
 
-static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *e)
+static int print(const struct ctl *ctl, const struct recover_plan *p, struct ctl_error *e)
 {
-    const struct numbers *n = &p->numbers;
+    const struct counters *n = &p->numbers;
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
@@ -432,9 +432,9 @@ static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *
 
 int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct asked asked = {.force = inv->set[OPT_FORCE], .wish = numbers_wish(inv)};
+    struct recover_request asked = {.force = inv->set[OPT_FORCE], .wish = numbers_wish(inv)};
     struct target target;
-    struct plan *plan = mem_zalloc(sizeof *plan);
+    struct recover_plan *plan = mem_zalloc(sizeof *plan);
     struct buf reason = BUF_INIT;
     int code = parse_members(inv->text[OPT_MEMBERS], &asked, e);
 

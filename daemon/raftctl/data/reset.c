@@ -10,12 +10,12 @@
 #include "raftctl/data/look.h"
 #include "raftctl/data/target.h"
 
-struct asked {
+struct reset_request {
     const char *data_dir;
     bool force;
 };
 
-struct outcome {
+struct reset_result {
     struct dir_summary summary; /* explains a refusal */
     raft_id id;
 };
@@ -33,8 +33,8 @@ static bool is_harmless(const struct dir_summary *l)
  * because it was allowed when it began. */
 static int job(const void *arg, void *answer)
 {
-    const struct asked *a = arg;
-    struct outcome *out = answer;
+    const struct reset_request *a = arg;
+    struct reset_result *out = answer;
     bool allowed = a->force || store_offline_is_half_reset(a->data_dir);
     int code = allowed ? 0 : dir_summary_read(a->data_dir, &out->summary);
 
@@ -44,7 +44,7 @@ static int job(const void *arg, void *answer)
     return code ? code : store_offline_reset(a->data_dir, &out->id);
 }
 
-static int refuse_unforced(const struct asked *a, const struct dir_summary *l, struct ctl_error *e)
+static int refuse_unforced(const struct reset_request *a, const struct dir_summary *l, struct ctl_error *e)
 {
     const struct store_found *f = &l->found;
 
@@ -66,7 +66,7 @@ static int refuse_unforced(const struct asked *a, const struct dir_summary *l, s
         a->data_dir, f->id, l->membership.members_count, f->last, f->id);
 }
 
-static int print(const struct ctl *ctl, const struct asked *a, raft_id id, struct ctl_error *e)
+static int print(const struct ctl *ctl, const struct reset_request *a, raft_id id, struct ctl_error *e)
 {
     if (ctl->json) {
         return ctl_printf(e, "{}\n");
@@ -79,9 +79,9 @@ static int print(const struct ctl *ctl, const struct asked *a, raft_id id, struc
         a->data_dir, id);
 }
 
-static int reset(const struct ctl *ctl, const struct asked asked, struct ctl_error *e)
+static int reset(const struct ctl *ctl, const struct reset_request asked, struct ctl_error *e)
 {
-    struct outcome *out = mem_zalloc(sizeof *out);
+    struct reset_result *out = mem_zalloc(sizeof *out);
     struct buf reason = BUF_INIT;
     int code = child_run(asked.data_dir, job, &asked, out, sizeof *out, &reason);
 
@@ -123,7 +123,7 @@ int reset_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
         return e->code;
     }
     int code = target.is_of_node ? stop_node(ctl, &target.node, force, e) : 0;
-    code = code ? code : reset(ctl, (struct asked){target.data_dir, force}, e);
+    code = code ? code : reset(ctl, (struct reset_request){target.data_dir, force}, e);
     standstill_end(&target.node);
     return code;
 }

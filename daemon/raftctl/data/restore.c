@@ -21,18 +21,18 @@
 #include "raftctl/data/owner.h"
 #include "raftctl/data/target.h"
 
-struct plan {
+struct restore_plan {
     const char *file;
     const struct config *config; /* of the node; NULL: only --data-dir is given */
-    struct backup backup;        /* its state becomes the new one */
+    struct backup_info backup;        /* its state becomes the new one */
     bool are_stopped;            /* --applications-stopped */
-    struct numbers numbers;
+    struct counters numbers;
     struct new_store new;
 };
 
 /* ---- The new node ---- */
 
-static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_error *e)
+static int choose_self(struct restore_plan *p, const struct invocation *inv, struct ctl_error *e)
 {
     const raft_id own = p->config ? p->config->node_id : 0;
     const raft_id usual = own ? own : p->backup.origin.node;
@@ -65,11 +65,11 @@ static int choose_self(struct plan *p, const struct invocation *inv, struct ctl_
 
 /* ---- The initial state ---- */
 
-static int fill_beginning(struct plan *p, const struct invocation *inv, struct ctl_error *e)
+static int fill_beginning(struct restore_plan *p, const struct invocation *inv, struct ctl_error *e)
 {
     const struct stream_head *head = &p->backup.head;
-    const struct numbers_wish wish = numbers_wish(inv);
-    const struct numbers_stored stored = {head->revision, head->term, p->backup.origin.version};
+    const struct counters_options wish = numbers_wish(inv);
+    const struct counters_stored stored = {head->revision, head->term, p->backup.origin.version};
     int code = numbers_choose(&wish, &stored, &p->numbers, e);
 
     if (code != 0) {
@@ -86,7 +86,7 @@ static int fill_beginning(struct plan *p, const struct invocation *inv, struct c
     return 0;
 }
 
-static int check_applications(const struct plan *p, struct ctl_error *e)
+static int check_applications(const struct restore_plan *p, struct ctl_error *e)
 {
     char key[LEASED_NAME_SIZE];
 
@@ -103,13 +103,13 @@ static int check_applications(const struct plan *p, struct ctl_error *e)
 
 /* ---- The command ---- */
 
-static int print(const struct ctl *ctl, const struct plan *p, struct ctl_error *e)
+static int print(const struct ctl *ctl, const struct restore_plan *p, struct ctl_error *e)
 {
     const struct new_store *f = &p->new;
     const uint64_t revision = state_revision(f->state), keys = state_keys(f->state);
     const char *cluster = UUID_TEXT(&f->cluster);
     struct buf out = BUF_INIT;
-    struct leased leased;
+    struct leased_keys leased;
 
     leased_find(f->state, &leased);
     if (ctl->json) {
@@ -158,11 +158,11 @@ static int make_for_raftd(const char *data_dir, const struct invocation *inv, st
     if (inv->set[OPT_DATA_DIR] || access(data_dir, F_OK) == 0) {
         return 0;
     }
-    const struct owner owner = owner_of(data_dir);
+    const struct data_owner owner = owner_of(data_dir);
     return owner_make_data_dir(&owner, data_dir, e);
 }
 
-static int make_store(const struct plan *p, const struct invocation *inv, struct ctl_error *e)
+static int make_store(const struct restore_plan *p, const struct invocation *inv, struct ctl_error *e)
 {
     struct buf reason = BUF_INIT;
     int code = child_run(p->new.data_dir, new_store_create, &p->new, NULL, 0, &reason);
@@ -200,7 +200,7 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     if (code) {
         return code;
     }
-    struct plan p = {.file = backup_file_name(inv->args[0]),
+    struct restore_plan p = {.file = backup_file_name(inv->args[0]),
                      .are_stopped = inv->set[OPT_APPLICATIONS_STOPPED],
                      .new.data_dir = target.data_dir,
                      .config = target.has_config ? &target.config : NULL};

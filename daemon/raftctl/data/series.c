@@ -122,7 +122,7 @@ static size_t count_older(const struct series *s, const glob_t *all)
 
 static bool is_intact(const char *path)
 {
-    struct backup backup;
+    struct backup_info backup;
     struct ctl_error ignored;
 
     if (backup_check(path, path, &backup, &ignored)) {
@@ -132,7 +132,7 @@ static bool is_intact(const char *path)
     return true;
 }
 
-struct quota {
+struct retention {
     uint64_t places; /* how many older backups to keep */
     uint64_t intact; /* how many of those are chosen from the newest intact ones first */
 };
@@ -140,7 +140,7 @@ struct quota {
 /* Removes the older backups beyond those that are to be kept. After the intact ones, the newest
  * others are kept, because a verification may fail by a fault of this raftctl. Returns NULL, or the
  * path that cannot be removed, with errno. */
-static const char *remove_older(const struct series *s, const glob_t *all, struct quota quota,
+static const char *remove_older(const struct series *s, const glob_t *all, struct retention quota,
                                 uint64_t *removed)
 {
     const size_t count = count_older(s, all);
@@ -186,7 +186,7 @@ int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct
                      all.gl_pathv[i]);
         }
     }
-    const char *failed = remove_older(s, &all, (struct quota){keep - 1, keep > 1}, removed);
+    const char *failed = remove_older(s, &all, (struct retention){keep - 1, keep > 1}, removed);
     if (failed) {
         code = ctl_fail(e, -RD_EINVALID,
                         "the backup %s is complete, but the old %s cannot be removed: %s",
@@ -202,7 +202,7 @@ int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, s
 {
     const uint64_t places = keep > 1 ? keep - 1 : 1;
     glob_t all = find_alike(s);
-    const char *failed = remove_older(s, &all, (struct quota){places, places}, removed);
+    const char *failed = remove_older(s, &all, (struct retention){places, places}, removed);
     int code = 0;
 
     if (failed) {

@@ -37,7 +37,7 @@ static enum raftd_kind kind_of(const json_t *status)
     return answer_is(status, "state", "unconfigured") ? RAFTD_IDLE : RAFTD_EMPTY;
 }
 
-struct raftd_seen standstill_query_raftd(const struct ctl *ctl, const char *socket)
+struct running_raftd_info standstill_query_raftd(const struct ctl *ctl, const char *socket)
 {
     struct ctl own = {.socket = socket,
                       .timeout_ms = ctl->timeout_ms,
@@ -46,12 +46,12 @@ struct raftd_seen standstill_query_raftd(const struct ctl *ctl, const char *sock
     struct ctl_error ignored = {0};
 
     if (client_open(socket, ctl_deadline(ctl->timeout_ms), &own.client, &ignored)) {
-        return (struct raftd_seen){RAFTD_NONE, 0, 0, 0};
+        return (struct running_raftd_info){RAFTD_NONE, 0, 0, 0};
     }
     const pid_t pid = process_of(own.client);
     json_t *status = command_query(&own, "status", (struct admin_request){0}, &ignored);
     const uint32_t voters = (uint32_t)answer_number(json_object_get(status, "quorum"), "voters", 0);
-    const struct raftd_seen seen = {
+    const struct running_raftd_info seen = {
         .kind = kind_of(status),
         .id = (uint32_t)answer_number(json_object_get(status, "node"), "id", 0),
         .other_voters = voters - (voters && answer_is(status, "role", "voter")),
@@ -64,12 +64,12 @@ struct raftd_seen standstill_query_raftd(const struct ctl *ctl, const char *sock
 
 /* Returns the state of the node's own raftd. A raftd with another id counts as none, because a
  * configuration without a socket of its own shares the default socket with another node. */
-static struct raftd_seen query_own_raftd(const struct ctl *ctl, const struct standstill *s)
+static struct running_raftd_info query_own_raftd(const struct ctl *ctl, const struct standstill *s)
 {
-    const struct raftd_seen seen = standstill_query_raftd(ctl, s->socket);
+    const struct running_raftd_info seen = standstill_query_raftd(ctl, s->socket);
     const bool is_own = s->is_service || seen.kind == RAFTD_SILENT || seen.id == s->id;
 
-    return is_own ? seen : (struct raftd_seen){RAFTD_NONE, 0, 0, 0};
+    return is_own ? seen : (struct running_raftd_info){RAFTD_NONE, 0, 0, 0};
 }
 
 /* ---- Refusing ---- */
@@ -108,7 +108,7 @@ int standstill_check(const struct ctl *ctl, const struct standstill *s, struct c
 
 /* Returns true if the command may stop this raftd, because it is idle or removed. Process 1 is
  * never stopped, because that would end its container, and this command with it. */
-static bool may_stop(const struct standstill *s, struct raftd_seen seen)
+static bool may_stop(const struct standstill *s, struct running_raftd_info seen)
 {
     return seen.pid > 1 && ((seen.kind == RAFTD_IDLE && s->stops_idle) ||
                             (seen.kind == RAFTD_REMOVED && s->stops_removed));
@@ -124,7 +124,7 @@ static void await_service(const struct standstill *s, mono_ms deadline)
 
 static bool has_ended(const struct ctl *ctl, const struct standstill *s)
 {
-    enum store_holds holds = STORE_HOLDS_NOTHING;
+    enum store_dir_content holds = STORE_HOLDS_NOTHING;
 
     (void)store_offline_peek(s->data_dir, &holds);
     return holds != STORE_HOLDS_USED_STORE && query_own_raftd(ctl, s).kind == RAFTD_NONE &&
@@ -133,7 +133,7 @@ static bool has_ended(const struct ctl *ctl, const struct standstill *s)
 
 /* Stops raftd with SIGTERM, and waits for its end. It does not use systemctl, so that the signal
  * reaches exactly the process that has said that it does no work. */
-static void stop_raftd(const struct ctl *ctl, const struct standstill *s, struct raftd_seen seen,
+static void stop_raftd(const struct ctl *ctl, const struct standstill *s, struct running_raftd_info seen,
                        mono_ms deadline)
 {
     if (kill(seen.pid, SIGTERM)) {
@@ -148,7 +148,7 @@ static void stop_raftd(const struct ctl *ctl, const struct standstill *s, struct
 int standstill_begin(const struct ctl *ctl, struct standstill *s, struct ctl_error *e)
 {
     const mono_ms deadline = ctl_deadline(ctl->timeout_ms);
-    struct raftd_seen seen = query_own_raftd(ctl, s);
+    struct running_raftd_info seen = query_own_raftd(ctl, s);
 
     /* systemd would not start the socket again beside a raftd that stays. */
     if (seen.kind != RAFTD_NONE && !may_stop(s, seen)) {

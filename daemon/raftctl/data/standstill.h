@@ -22,7 +22,7 @@ enum raftd_kind {
     RAFTD_REMOVED,
 };
 
-struct raftd_seen {
+struct running_raftd_info {
     enum raftd_kind kind;
     uint32_t id, other_voters; /* 0: unknown */
     pid_t pid;                 /* 0: unknown, as for a process in another namespace */
@@ -30,7 +30,7 @@ struct raftd_seen {
 
 /* Returns the state of the raftd that listens on this admin socket, or RAFTD_NONE if there is
  * none. */
-struct raftd_seen standstill_query_raftd(const struct ctl *ctl, const char *socket);
+struct running_raftd_info standstill_query_raftd(const struct ctl *ctl, const char *socket);
 
 struct standstill {
     const char *data_dir, *socket; /* of the node; borrowed */

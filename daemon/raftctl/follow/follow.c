@@ -27,7 +27,7 @@ enum {
 
 struct follow {
     struct ctl *ctl;
-    struct stream stream;
+    struct follow_stream stream;
     struct round round;
     int signals;    /* a signalfd */
     json_t *newest; /* NULL: nothing is known yet */
@@ -223,7 +223,7 @@ int follow_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (f.signals < 0) {
         return ctl_fail(e, -RD_EINVALID, "cannot wait for signals");
     }
-    f.stream = (struct stream){.ctl = ctl,
+    f.stream = (struct follow_stream){.ctl = ctl,
                                .lock = inv->text[OPT_LOCK],
                                .silence_ms = options_number(inv, OPT_TIMEOUT, SILENCE_MS)};
     round_init(&f.round, inv->text[OPT_HOOK]);

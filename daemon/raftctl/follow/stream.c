@@ -10,7 +10,7 @@
 
 enum { RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, PROBE_EVERY_MS = 1000 };
 
-static int connect_now(struct stream *s, struct ctl_error *e)
+static int connect_now(struct follow_stream *s, struct ctl_error *e)
 {
     int code = client_open(s->ctl->socket, 0, &s->ctl->client, e);
 
@@ -23,7 +23,7 @@ static int connect_now(struct stream *s, struct ctl_error *e)
 
 /* Returns true if raftd should answer now, so that silence means that it hangs. The first state of
  * a lock does not count, because it waits for the cluster. */
-static bool awaits_answer(const struct stream *s)
+static bool awaits_answer(const struct follow_stream *s)
 {
     return s->probe_open || (!s->live && !s->lock);
 }
@@ -31,7 +31,7 @@ static bool awaits_answer(const struct stream *s)
 /* Sends a `leader` request from time to time, and returns -RD_EDAEMON if raftd hangs. The stream
  * alone cannot show that, because it is also silent while nothing changes. `leader` is used because
  * its answer gives no claim to act as leader. */
-static int probe(struct stream *s, struct ctl_error *e)
+static int probe(struct follow_stream *s, struct ctl_error *e)
 {
     if (mono_now_ms() >= s->heard + s->silence_ms && awaits_answer(s)) {
         return ctl_fail(e, -RD_EDAEMON, "raftd at %s has not answered for %s: it hangs",
@@ -46,7 +46,7 @@ static int probe(struct stream *s, struct ctl_error *e)
                             ctl_deadline(s->ctl->timeout_ms), &s->probe_id, e);
 }
 
-static int take_reply(struct stream *s, const struct admin_reply *reply, json_t **state,
+static int take_reply(struct follow_stream *s, const struct admin_reply *reply, json_t **state,
                       struct ctl_error *e)
 {
     s->heard = mono_now_ms();
@@ -75,7 +75,7 @@ static int take_reply(struct stream *s, const struct admin_reply *reply, json_t 
 
 /* Handles all replies that have arrived, and leaves the newest state in `*state`. Returns 0 or a
  * negative code. */
-static int receive(struct stream *s, json_t **state, struct ctl_error *e)
+static int receive(struct follow_stream *s, json_t **state, struct ctl_error *e)
 {
     struct admin_reply reply;
     int code = 0;
@@ -87,7 +87,7 @@ static int receive(struct stream *s, json_t **state, struct ctl_error *e)
     return code == -RD_ETIMEOUT ? 0 : code;
 }
 
-int stream_step(struct stream *s, json_t **state, struct ctl_error *e)
+int stream_step(struct follow_stream *s, json_t **state, struct ctl_error *e)
 {
     *state = NULL;
     if (!s->ctl->client && mono_now_ms() < s->next) {
@@ -104,7 +104,7 @@ int stream_step(struct stream *s, json_t **state, struct ctl_error *e)
     return code;
 }
 
-uint64_t stream_deadline(const struct stream *s)
+uint64_t stream_deadline(const struct follow_stream *s)
 {
     return s->ctl->client && awaits_answer(s) ? s->heard + s->silence_ms : s->next;
 }

@@ -12,7 +12,7 @@
 #include "client/error.h"
 #include "supervisor/rules/retry.h"
 
-struct stream {      /* the caller sets the first three fields, and closes ctl->client at the end */
+struct follow_stream {      /* the caller sets the first three fields, and closes ctl->client at the end */
     struct ctl *ctl; /* borrowed; ctl->client is the connection, NULL if there is none */
     const char *lock;    /* borrowed; NULL to follow the leader */
     uint64_t silence_ms; /* after this time without an answer raftd counts as lost */
@@ -28,10 +28,10 @@ struct stream {      /* the caller sets the first three fields, and closes ctl->
 /* Connects, receives and probes as far as that is possible without blocking. Returns 0 and sets
  * `*state` to the newest state, which the caller owns, or to NULL if there is no new one. Returns a
  * negative code if the connection was lost or an attempt to connect failed. */
-int stream_step(struct stream *s, json_t **state, struct ctl_error *e);
+int stream_step(struct follow_stream *s, json_t **state, struct ctl_error *e);
 
 /* Returns the time at which stream_step() has to be called next. Also call it when ctl->client is
  * readable. */
-uint64_t stream_deadline(const struct stream *s);
+uint64_t stream_deadline(const struct follow_stream *s);
 
 #endif

@@ -37,19 +37,19 @@ struct report {
     json_t *missing;     /* one sentence for each thing that the report lacks */
 };
 
-struct part {
+struct report_part {
     const char *title;
     const char *words[WORDS_MAX]; /* its command line */
     size_t count;
     bool (*keeps)(const char *line); /* filters the output; NULL keeps all lines */
 };
 
-static void add_word(struct part *p, const char *word)
+static void add_word(struct report_part *p, const char *word)
 {
     p->words[p->count++] = word;
 }
 
-static void add_words(struct part *p, const char *const *words)
+static void add_words(struct report_part *p, const char *const *words)
 {
     while (*words) {
         add_word(p, *words++);
@@ -130,7 +130,7 @@ static bool keep_end(struct buf *text, size_t size)
 
 /* Runs the command of a report part to its end, and collects its output in `text`. Returns false if
  * the output was too long, so that its beginning was dropped. */
-static bool run_part(const struct report *r, const struct part *p, struct runner *run,
+static bool run_part(const struct report *r, const struct report_part *p, struct runner *run,
                      struct buf *text)
 {
     mono_ms note_at = ctl_deadline(PROGRESS_UNHEARD_MS);
@@ -156,7 +156,7 @@ static bool run_part(const struct report *r, const struct part *p, struct runner
 
 /* Runs the command of a part, writes its output to the report, and records what is missing. Returns
  * false if the command has failed. */
-static bool write_part(struct report *r, const struct part *p)
+static bool write_part(struct report *r, const struct report_part *p)
 {
     struct buf text = BUF_INIT, why = BUF_INIT;
     struct runner run;
@@ -189,7 +189,7 @@ static uint32_t view_timeout(const struct report *r)
 
 static void write_view(struct report *r, const char *title, const char *const *words)
 {
-    struct part p = {.title = title};
+    struct report_part p = {.title = title};
     char timeout[sizeof "4294967295ms"];
 
     (void)snprintf(timeout, sizeof timeout, "%ums", view_timeout(r));
@@ -274,7 +274,7 @@ static bool is_setting(const char *line)
  * because it is installed in sbin, which may not be in the PATH. */
 static void write_settings(struct report *r)
 {
-    struct part p = {.title = "the settings", .keeps = is_setting};
+    struct report_part p = {.title = "the settings", .keeps = is_setting};
     const char *slash = strrchr(r->self, '/');
     char raftd[PATH_MAX + sizeof "/../sbin/raftd"];
 
@@ -289,9 +289,9 @@ static void write_settings(struct report *r)
 
 /* ---- The journals ---- */
 
-static struct part journal(const char *title)
+static struct report_part journal(const char *title)
 {
-    struct part p = {.title = title};
+    struct report_part p = {.title = title};
 
     add_words(&p, WORDS("journalctl", "--no-pager", "--since=-24h", "--output=short-iso-precise"));
     return p;
@@ -302,7 +302,7 @@ static struct part journal(const char *title)
  * raftd's own lines are used, because it may run in a unit with another name. */
 static void write_units(struct report *r)
 {
-    struct part p = journal("the journal of raftd's units, and of --unit");
+    struct report_part p = journal("the journal of raftd's units, and of --unit");
 
     add_words(&p, WORDS("--unit", "raftd*"));
     for (uint32_t i = 0; i < r->inv->units.count; i++) {
@@ -320,7 +320,7 @@ static void write_units(struct report *r)
  * application's own output may be private, so it is included only with --unit. */
 static void write_applications(struct report *r)
 {
-    struct part p = journal("the journal of raftctl, and systemd's lines about the applications");
+    struct report_part p = journal("the journal of raftctl, and systemd's lines about the applications");
     char matches[UNITS_MAX][sizeof "UNIT=" + NAME_MAX];
 
     add_word(&p, "_COMM=raftctl");
@@ -340,7 +340,7 @@ static bool is_about_a_crash(const char *line)
 
 static void write_kernel(struct report *r)
 {
-    struct part p = journal("the kernel's lines about raftd, memory and disks");
+    struct report_part p = journal("the kernel's lines about raftd, memory and disks");
 
     p.keeps = is_about_a_crash;
     add_word(&p, "_TRANSPORT=kernel");

@@ -207,7 +207,7 @@ static void put_timeline(const json_t *answer, struct buf *out)
     json_decref(events);
 }
 
-void timeline_render(const struct result *r, struct buf *out)
+void timeline_render(const struct command_result *r, struct buf *out)
 {
     if (r->inv->set[OPT_ALL]) {
         put_timeline(r->answer, out);

@@ -30,7 +30,7 @@ enum {
 
 /* ---- Commands ---- */
 
-static int parse(const struct command *commands, const struct words *words, struct invocation *inv,
+static int parse(const struct command *commands, const struct shell_words *words, struct invocation *inv,
                  struct ctl_error *e)
 {
     int code = options_parse(commands, words->count, words->word, inv, e);
@@ -57,7 +57,7 @@ static int parse(const struct command *commands, const struct words *words, stru
  * optional arguments. */
 static bool is_command(const struct command *commands, const char *text, size_t size, bool all_args)
 {
-    struct words words = {0};
+    struct shell_words words = {0};
     struct invocation inv;
     struct ctl_error ignored = {0};
     const char *why;
@@ -98,7 +98,7 @@ static size_t size_without_comment(const struct command *commands, const char *t
     return size;
 }
 
-struct batch {
+struct command_batch {
     struct ctl *ctl;
     struct pipeline *pipeline;
     struct buf in;
@@ -111,14 +111,14 @@ struct batch {
  * pipeline. */
 static int print(void *arg, int code, struct buf *text, struct ctl_error *e)
 {
-    struct batch *b = arg;
+    struct command_batch *b = arg;
 
     b->failed = b->failed || code;
     return ctl_write_line(text, e);
 }
 
 /* Prints the error of a line, after the answers to all earlier lines. */
-static int refuse(struct batch *b, struct ctl_error *why, struct ctl_error *e)
+static int refuse(struct command_batch *b, struct ctl_error *why, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
     int code = pipeline_drain(b->pipeline, e);
@@ -130,7 +130,7 @@ static int refuse(struct batch *b, struct ctl_error *why, struct ctl_error *e)
     return code;
 }
 
-static int execute(struct batch *b, const struct invocation *inv, struct ctl_error *e)
+static int execute(struct command_batch *b, const struct invocation *inv, struct ctl_error *e)
 {
     struct ctl_error why = {0};
     struct buf out = BUF_INIT;
@@ -147,7 +147,7 @@ static int execute(struct batch *b, const struct invocation *inv, struct ctl_err
 
 /* Runs one command of the batch. Returns 0, or a negative code if standard output cannot be
  * written. */
-static int run_words(struct batch *b, const struct words *words, struct ctl_error *e)
+static int run_words(struct command_batch *b, const struct shell_words *words, struct ctl_error *e)
 {
     struct invocation inv;
     struct ctl_error why = {0};
@@ -165,9 +165,9 @@ static int run_words(struct batch *b, const struct words *words, struct ctl_erro
     return code ? code : execute(b, &inv, e);
 }
 
-static int run_line(struct batch *b, const struct text_line *line, struct ctl_error *e)
+static int run_line(struct command_batch *b, const struct text_line *line, struct ctl_error *e)
 {
-    struct words words = {0};
+    struct shell_words words = {0};
     struct ctl_error why = {0};
     const char *split_why = NULL;
 
@@ -190,7 +190,7 @@ static int run_line(struct batch *b, const struct text_line *line, struct ctl_er
     return code;
 }
 
-static int read_more(struct batch *b, struct ctl_error *e)
+static int read_more(struct command_batch *b, struct ctl_error *e)
 {
     text_drop_read_lines(&b->lines, &b->in);
     const int code = ctl_read(&b->in, b->in.size + 1);
@@ -200,7 +200,7 @@ static int read_more(struct batch *b, struct ctl_error *e)
                     : 0;
 }
 
-static int run_all(struct batch *b, struct ctl_error *e)
+static int run_all(struct command_batch *b, struct ctl_error *e)
 {
     struct text_line line;
     int code = 0;
@@ -222,7 +222,7 @@ static int run_all(struct batch *b, struct ctl_error *e)
 
 int batch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct batch b = {.ctl = ctl,
+    struct command_batch b = {.ctl = ctl,
                       .pipeline = pipeline_new(ctl, print, &b),
                       .lines = {.in = &b.in, .line_max = LINE_SIZE_MAX}};
 

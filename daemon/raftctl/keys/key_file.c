@@ -38,13 +38,13 @@ struct text_parser {
 
 /* ---- The size of the input, which may be endless ---- */
 
-int quota_ask(struct ctl *ctl, struct quota *out, struct ctl_error *e)
+int quota_ask(struct ctl *ctl, struct state_quota *out, struct ctl_error *e)
 {
     json_t *status = command_query(ctl, "status", (struct admin_request){0}, e);
     const json_t *disk = json_object_get(status, "disk");
     const int code = status ? 0 : e->code;
 
-    *out = (struct quota){answer_number(disk, "state_max_bytes", UINT64_MAX),
+    *out = (struct state_quota){answer_number(disk, "state_max_bytes", UINT64_MAX),
                           answer_number(disk, "state_used_bytes", 0)};
     json_decref(status);
     return code;
@@ -53,7 +53,7 @@ int quota_ask(struct ctl *ctl, struct quota *out, struct ctl_error *e)
 /* Fails if `size` exceeds `times` the quota, or `times` the size of the state if that is larger. */
 static int check_size(const struct text_parser *l, uint64_t size, uint64_t times, struct ctl_error *e)
 {
-    struct quota quota;
+    struct state_quota quota;
 
     if (size <= SMALL_SIZE || l->list->force) {
         return 0;

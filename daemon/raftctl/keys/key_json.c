@@ -13,7 +13,7 @@
 
 #define EXPECTED "Give the output of etcdctl get -w json, or of raftctl list --json"
 
-struct reader {
+struct key_json_reader {
     struct key_list *list;
     struct ctl_error *error;
     struct buf key, value;
@@ -26,7 +26,7 @@ struct reader {
     bool has_plain;      /* some key outside a list cannot be etcd's */
 };
 
-static int refuse(struct reader *r, uint64_t line, const char *what, const char *advice)
+static int refuse(struct key_json_reader *r, uint64_t line, const char *what, const char *advice)
 {
     (void)ctl_fail(r->error, -RD_EINVALID, "line %" PRIu64 ": %s; nothing was imported. %s", line,
                    what, advice);
@@ -35,7 +35,7 @@ static int refuse(struct reader *r, uint64_t line, const char *what, const char 
 }
 
 /* Rejects input that is suspicious but may be intended. With --force, it only warns. */
-static int refuse_unforced(struct reader *r, uint64_t line, const char *what, const char *advice)
+static int refuse_unforced(struct key_json_reader *r, uint64_t line, const char *what, const char *advice)
 {
     if (!r->list->force) {
         return refuse(r, line, what, advice);
@@ -81,14 +81,14 @@ static bool decode(const json_t *kv, const char *name, struct buf *out)
                      base64_decode(json_string_value(text), json_string_length(text), out));
 }
 
-static bool read_as_etcd(struct reader *r, const json_t *kv)
+static bool read_as_etcd(struct key_json_reader *r, const json_t *kv)
 {
     r->key.size = r->value.size = 0;
     return field(kv, "key") && decode(kv, "key", &r->key) && decode(kv, "value", &r->value) &&
            !field(kv, "value_base64");
 }
 
-static bool read_as_raftd(struct reader *r, const json_t *kv)
+static bool read_as_raftd(struct key_json_reader *r, const json_t *kv)
 {
     r->key.size = r->value.size = 0;
     return answer_bytes(kv, "key", &r->key) && answer_bytes(kv, "value", &r->value);
@@ -96,7 +96,7 @@ static bool read_as_raftd(struct reader *r, const json_t *kv)
 
 /* ---- Keys ---- */
 
-static int take_key(struct reader *r, const json_t *kv, bool is_etcd)
+static int take_key(struct key_json_reader *r, const json_t *kv, bool is_etcd)
 {
     char what[100];
 
@@ -124,7 +124,7 @@ static bool has_order_of_raftd(json_t *kv)
            field(kv, "create_revision") && field(kv, "version");
 }
 
-static int refuse_single(struct reader *r)
+static int refuse_single(struct key_json_reader *r)
 {
     return refuse(r, r->ambiguous_line,
                   "this key is outside its list, so it is not clear whether it is base64",
@@ -134,7 +134,7 @@ static int refuse_single(struct reader *r)
 /* Adds a key that is not in a list, and records whether it could be etcd's base64. Without its
  * list, a key of etcd has the same fields as a key of raftd, except that only etcd omits a
  * value. */
-static int take_single(struct reader *r, json_t *kv)
+static int take_single(struct key_json_reader *r, json_t *kv)
 {
     if (!read_as_etcd(r, kv)) {
         r->has_plain = true;
@@ -167,7 +167,7 @@ static bool continues(const json_t *cut, const json_t *list)
 
 /* Fails if the previous list was truncated and `next` does not continue it. `next` is NULL at the
  * end of the input. */
-static int check_cut(struct reader *r, const json_t *next)
+static int check_cut(struct key_json_reader *r, const json_t *next)
 {
     const bool is_whole = !r->cut || (next && continues(r->cut, next));
 
@@ -196,7 +196,7 @@ static bool lacks_values(const json_t *kvs)
     return has_permanent;
 }
 
-static int take_list(struct reader *r, json_t *list)
+static int take_list(struct key_json_reader *r, json_t *list)
 {
     const json_t *kvs = field(list, "kvs");
     const bool is_etcd = field(list, "header") != NULL;
@@ -240,7 +240,7 @@ static bool is_list(const json_t *object)
 
 /* ---- Documents ---- */
 
-static int take_object(struct reader *r, json_t *object)
+static int take_object(struct key_json_reader *r, json_t *object)
 {
     if (is_list(object)) {
         return take_list(r, object);
@@ -255,7 +255,7 @@ static int take_object(struct reader *r, json_t *object)
                   EXPECTED);
 }
 
-static int take_document(struct reader *r, json_t *document)
+static int take_document(struct key_json_reader *r, json_t *document)
 {
     int code = json_is_array(document) ? 0 : take_object(r, document);
 
@@ -267,14 +267,14 @@ static int take_document(struct reader *r, json_t *document)
 
 /* The unread text. jansson gets it in single bytes, so that `at` ends just behind the document.
  * jansson's own position would overflow at 2 GiB. */
-struct rest {
+struct unread_text {
     const char *at, *end;
     uint64_t line;
 };
 
 static size_t next_byte(void *out, size_t size, void *arg)
 {
-    struct rest *rest = arg;
+    struct unread_text *rest = arg;
 
     (void)size;
     if (rest->at == rest->end) {
@@ -287,7 +287,7 @@ static size_t next_byte(void *out, size_t size, void *arg)
 
 /* Skips white space and byte order marks, since each document may come from a file of its own.
  * Returns false if the text has ended. */
-static bool skip_blanks(struct rest *rest)
+static bool skip_blanks(struct unread_text *rest)
 {
     for (;;) {
         const size_t bom = text_bom_size(rest->at, (size_t)(rest->end - rest->at));
@@ -304,7 +304,7 @@ static bool skip_blanks(struct rest *rest)
 
 /* Parses the next JSON document. Integers are read as reals, because etcd's ids need all 64 bits,
  * which jansson's integers lack. */
-static json_t *parse(struct rest *rest, json_error_t *why)
+static json_t *parse(struct unread_text *rest, json_error_t *why)
 {
     return json_load_callback(next_byte, rest,
                               JSON_DISABLE_EOF_CHECK | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL |
@@ -312,7 +312,7 @@ static json_t *parse(struct rest *rest, json_error_t *why)
                               why);
 }
 
-static int read_document(struct reader *r, struct rest *rest)
+static int read_document(struct key_json_reader *r, struct unread_text *rest)
 {
     char what[JSON_ERROR_TEXT_LENGTH + 40];
     json_error_t why;
@@ -334,8 +334,8 @@ static int read_document(struct reader *r, struct rest *rest)
 
 int key_json_read(const char *text, size_t size, struct key_list *out, struct ctl_error *e)
 {
-    struct reader r = {.list = out, .error = e};
-    struct rest rest = {text, text + size, 1};
+    struct key_json_reader r = {.list = out, .error = e};
+    struct unread_text rest = {text, text + size, 1};
     int code = 0;
 
     out->is_json = true;
@@ -359,7 +359,7 @@ int key_json_read(const char *text, size_t size, struct key_list *out, struct ct
 
 bool key_json_may_be(const char *text, size_t size)
 {
-    struct rest rest = {text, text + size, 1};
+    struct unread_text rest = {text, text + size, 1};
 
     return !skip_blanks(&rest) || *rest.at == '{' || *rest.at == '[';
 }
@@ -368,7 +368,7 @@ bool key_json_may_be(const char *text, size_t size)
  * key. In JSON, it is inside the document, or behind a list of keys. */
 bool key_json_is(const char *text, size_t size)
 {
-    struct rest rest = {text, text + size, 1};
+    struct unread_text rest = {text, text + size, 1};
 
     if (!key_json_may_be(text, size) || !skip_blanks(&rest)) {
         return false;

@@ -81,13 +81,13 @@ static const char *id_of(const json_t *lease)
     return id ? id : "?";
 }
 
-void render_add_lease(const struct result *r, struct buf *out)
+void render_add_lease(const struct command_result *r, struct buf *out)
 {
     lease_advise_of_raised_ttl(r->ctl, r->inv, r->answer);
     buf_printf(out, "%s\n", id_of(r->answer));
 }
 
-void render_renew_lease(const struct result *r, struct buf *out)
+void render_renew_lease(const struct command_result *r, struct buf *out)
 {
     buf_printf(out, "lease %s renewed for %s\n", id_of(r->answer),
                duration_of(r->answer, "ttl_ms").text);
@@ -111,7 +111,7 @@ static void put_keys(const json_t *lease, size_t count_max, struct buf *out)
     }
 }
 
-void render_leases(const struct result *r, struct buf *out)
+void render_leases(const struct command_result *r, struct buf *out)
 {
     enum { KEYS_SHOWN = 3 };
     const json_t *leases = json_object_get(r->answer, "leases");

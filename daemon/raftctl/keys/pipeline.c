@@ -15,7 +15,7 @@ enum {
     BYTES_MAX = 4 * 1024 * 1024, /* of values in flight, which use up the timeout of later writes */
 };
 
-struct sent {
+struct pending_request {
     uint64_t id, line, deadline;
     const struct command *command;
     struct blob *key;
@@ -27,7 +27,7 @@ struct sent {
 
 struct pipeline {
     struct ctl *ctl;
-    struct sent sent[SENT_MAX]; /* a ring */
+    struct pending_request sent[SENT_MAX]; /* a ring */
     uint32_t first, count;
     size_t bytes; /* of all values in `sent` */
     pipeline_answer *answer;
@@ -45,16 +45,16 @@ struct pipeline *pipeline_new(struct ctl *ctl, pipeline_answer *answer, void *ar
     return p;
 }
 
-static struct sent *sent_at(struct pipeline *p, uint32_t number)
+static struct pending_request *sent_at(struct pipeline *p, uint32_t number)
 {
     return &p->sent[(p->first + number) % SENT_MAX];
 }
 
-static void sent_done(struct sent *s)
+static void sent_done(struct pending_request *s)
 {
     blob_unref(s->key);
     buf_done(&s->answer);
-    *s = (struct sent){0};
+    *s = (struct pending_request){0};
 }
 
 void pipeline_free(struct pipeline *p)
@@ -80,7 +80,7 @@ bool pipeline_takes(const struct invocation *inv)
 
 /* ---- Answers ---- */
 
-static void fail(struct sent *s, struct ctl_error *why)
+static void fail(struct pending_request *s, struct ctl_error *why)
 {
     why->line = s->line;
     s->answer.size = 0;
@@ -106,7 +106,7 @@ int pipeline_error(int code, const struct buf *answer, struct ctl_error *e)
 static void fail_all(struct pipeline *p, int code, const struct ctl_error *cause)
 {
     for (uint32_t i = 0; i < p->count; i++) {
-        struct sent *s = sent_at(p, i);
+        struct pending_request *s = sent_at(p, i);
         struct ctl_error why = *cause;
         if (s->is_answered) {
             continue;
@@ -132,7 +132,7 @@ static void take(struct pipeline *p, const struct admin_reply *reply)
         return; /* progress: the last reply is the answer */
     }
     for (uint32_t i = 0; i < p->count; i++) {
-        struct sent *s = sent_at(p, i);
+        struct pending_request *s = sent_at(p, i);
         if (s->id != reply->id || s->is_answered) {
             continue; /* this also skips a late answer to a request that has failed */
         }
@@ -146,7 +146,7 @@ static void take(struct pipeline *p, const struct admin_reply *reply)
 
 static void receive(struct pipeline *p)
 {
-    struct sent *first = sent_at(p, 0);
+    struct pending_request *first = sent_at(p, 0);
     struct ctl_error why = {0};
     struct admin_reply reply;
     int code = client_receive(p->ctl->client, first->deadline, &reply, &why);
@@ -167,7 +167,7 @@ static int drain(struct pipeline *p, uint32_t keep, struct ctl_error *e)
     int code = 0;
 
     while (code == 0 && p->count > keep) {
-        struct sent *first = sent_at(p, 0);
+        struct pending_request *first = sent_at(p, 0);
         if (!first->is_answered) {
             receive(p);
             continue;
@@ -199,7 +199,7 @@ static bool is_on_its_way(struct pipeline *p, const struct blob *key)
     return false;
 }
 
-static void hand_over(struct pipeline *p, struct admin_request *req, struct sent *s)
+static void hand_over(struct pipeline *p, struct admin_request *req, struct pending_request *s)
 {
     struct ctl *ctl = p->ctl;
     struct ctl_error why = {0};
@@ -239,8 +239,8 @@ static int take_on(struct pipeline *p, const struct command *command, struct adm
     if (code) {
         return code;
     }
-    struct sent *s = sent_at(p, p->count++);
-    *s = (struct sent){.line = line, .command = command, .key = blob_ref(req->key), .size = size};
+    struct pending_request *s = sent_at(p, p->count++);
+    *s = (struct pending_request){.line = line, .command = command, .key = blob_ref(req->key), .size = size};
     p->bytes += size;
     command_name_request(command, req);
     if (refused) {

@@ -12,7 +12,7 @@
 #include "client/resumed.h"
 #include "raftctl/keys/keys.h"
 
-struct watcher {
+struct watch_printer {
     struct ctl *ctl;
     struct buf lines;        /* events that are not printed yet */
     uint64_t lines_revision; /* the revision of the last of them */
@@ -26,7 +26,7 @@ static void put_field(const json_t *event, const char *field, struct buf *out)
     }
 }
 
-static void put_event(struct watcher *w, const json_t *event)
+static void put_event(struct watch_printer *w, const json_t *event)
 {
     w->lines_revision = answer_number(event, "revision", 0);
     if (w->ctl->json) {
@@ -40,9 +40,9 @@ static void put_event(struct watcher *w, const json_t *event)
     buf_put_u8(&w->lines, '\n');
 }
 
-static int print_complete(struct resumed *stream, const json_t *reply, struct ctl_error *e)
+static int print_complete(struct resumable_stream *stream, const json_t *reply, struct ctl_error *e)
 {
-    struct watcher *w = stream->user;
+    struct watch_printer *w = stream->user;
     uint64_t revision = answer_number(reply, "revision", 0);
     const char *cluster = answer_text(reply, "cluster_id");
 
@@ -67,8 +67,8 @@ static int print_complete(struct resumed *stream, const json_t *reply, struct ct
 
 int watch_key_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct watcher w = {.ctl = ctl};
-    struct resumed stream = {.ctl = ctl,
+    struct watch_printer w = {.ctl = ctl};
+    struct resumable_stream stream = {.ctl = ctl,
                              .take = print_complete,
                              .user = &w,
                              .command = inv->command,

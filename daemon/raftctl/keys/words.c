@@ -57,9 +57,9 @@ static const char *take_word(struct splitter *s)
                         : NULL;
 }
 
-int words_split(const char *line, size_t size, struct words *out, const char **why)
+int words_split(const char *line, size_t size, struct shell_words *out, const char **why)
 {
-    struct words w = {0};
+    struct shell_words w = {0};
 
     w.storage = mem_alloc(size + WORDS_MAX + 1);
     struct splitter s = {.at = line, .end = line + size, .to = w.storage};
@@ -75,10 +75,10 @@ int words_split(const char *line, size_t size, struct words *out, const char **w
     return 0;
 }
 
-void words_done(struct words *w)
+void words_done(struct shell_words *w)
 {
     mem_free(w->storage);
-    *w = (struct words){0};
+    *w = (struct shell_words){0};
 }
 
 size_t words_find_semicolon(const char *line, size_t size, size_t from)

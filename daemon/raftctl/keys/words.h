@@ -19,7 +19,7 @@
 
 enum { WORDS_MAX = 64 };
 
-struct words {
+struct shell_words {
     uint32_t count;
     char *word[WORDS_MAX + 1]; /* NUL-terminated, then NULL as in argv */
     char *storage;
@@ -28,8 +28,8 @@ struct words {
 /* Splits a line, which base/text.h has validated, into words. Returns 0, or -RD_EINVALID for an
  * open quote, a backslash at the end or too many words. Then *why is a constant text that says
  * which, and `out` is unchanged. */
-int words_split(const char *line, size_t size, struct words *out, const char **why);
-void words_done(struct words *w);
+int words_split(const char *line, size_t size, struct shell_words *out, const char **why);
+void words_done(struct shell_words *w);
 
 /* Returns the offset of the first word after offset `from` that begins with an unquoted ';', or
  * `size` if there is none. `from` is 0 or an earlier result. */

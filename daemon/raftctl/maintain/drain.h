@@ -12,14 +12,14 @@ enum { DRAIN_POLL_MS = 100 };    /* between two polls */
 enum { DRAIN_NOTICE_MS = 3000 }; /* by then, a candidate has noticed a change of its member */
 enum { DRAIN_REMAINS = 1, DRAIN_UNDER_WAY = 5 }; /* exit statuses */
 
-struct drain_meaning {
+struct drain_state_info {
     const char *name, *text; /* the state's name in JSON; the beginning of its message */
     int status;
     enum maintenance_locks outlook;
     enum obstacle obstacle;
     const char *after_proof; /* if set, the proof time and this string follow `text` */
 };
-extern const struct drain_meaning drain_meanings[DEPARTURE_STATES];
+extern const struct drain_state_info drain_meanings[DEPARTURE_STATES];
 
 struct drain_row { /* a lock that the member has held or waited for */
     char *label, *message;

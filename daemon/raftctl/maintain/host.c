@@ -71,7 +71,7 @@ static void record_process(pid_t pid, const char *program)
     _exit(spawn_status(error));
 }
 
-struct relay {
+struct signal_relay {
     sigset_t awaited; /* these signals are blocked */
     int number;       /* the last signal received; 0: none */
     bool has_spread;  /* Ctrl-C has reached the whole process group */
@@ -92,7 +92,7 @@ static sigset_t awaited_signals(void)
 
 /* Forwards the last received signal to the child, unless it has got it already. raftctl also
  * becomes a subreaper, because a shell dies of a signal without passing it on to its children. */
-static void pass_on(const struct relay *r, pid_t pid)
+static void pass_on(const struct signal_relay *r, pid_t pid)
 {
     if (r->number) {
         (void)prctl(PR_SET_CHILD_SUBREAPER, 1UL);
@@ -109,7 +109,7 @@ static bool has_ended(pid_t pid)
     return waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) || info.si_pid;
 }
 
-static int relay_until_end(struct relay *r, pid_t pid)
+static int relay_until_end(struct signal_relay *r, pid_t pid)
 {
     siginfo_t info;
 
@@ -142,7 +142,7 @@ static pid_t next_orphan(void)
 
 int host_run(char *const *argv)
 {
-    struct relay r = {.awaited = awaited_signals()};
+    struct signal_relay r = {.awaited = awaited_signals()};
     sigset_t mask;
 
     (void)pthread_sigmask(SIG_BLOCK, &r.awaited, &mask);

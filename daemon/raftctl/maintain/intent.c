@@ -10,7 +10,7 @@
 enum { INTENT_MS = 24 * 3600 * 1000 };
 
 /* Sends a request about the key, and takes the lease from the answer if the key has our value. */
-static int ask(struct intent *i, struct drain *d, struct admin_request req, struct ctl_error *e)
+static int ask(struct replacement_intent *i, struct drain *d, struct admin_request req, struct ctl_error *e)
 {
     static const char key[] = "raftd-replacement";
     const bool writes = req.value != NULL;
@@ -29,12 +29,12 @@ static int ask(struct intent *i, struct drain *d, struct admin_request req, stru
 
 /* Reads the key that records a replacement in progress. The value includes the store id of the old
  * member, because its member id may be reused. */
-int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v, uint32_t newcomer,
+int intent_read(struct replacement_intent *i, struct drain *d, const struct cluster_view *v, uint32_t newcomer,
                 struct ctl_error *e)
 {
     const struct member_view *member = cluster_view_find(v, d->member);
 
-    *i = (struct intent){0};
+    *i = (struct replacement_intent){0};
     if (!member || answer_number(v->status, "level", 0) < 2) {
         return 0;
     }
@@ -43,7 +43,7 @@ int intent_read(struct intent *i, struct drain *d, const struct cluster_view *v,
     return ask(i, d, (struct admin_request){.command = "get"}, e);
 }
 
-int intent_store(struct intent *i, struct drain *d, struct ctl_error *e)
+int intent_store(struct replacement_intent *i, struct drain *d, struct ctl_error *e)
 {
     if (!i->text[0] || i->lease) {
         return 0;
@@ -55,7 +55,7 @@ int intent_store(struct intent *i, struct drain *d, struct ctl_error *e)
                e);
 }
 
-void intent_drop(struct intent *i, struct drain *d)
+void intent_drop(struct replacement_intent *i, struct drain *d)
 {
     const struct admin_request req = {.command = "remove-lease", .lease = i->lease};
 

@@ -24,7 +24,7 @@ enum { POLL_MS = 250, SLOW_MS = 1000, BACK_OFF_MAX_MS = 60000, REMIND_MS = 60000
 enum { CHECK_OLD_MS = 3000, TRANSFER_TRIES = 3 };
 enum { OVERTIME_MS = 3 * DEPARTURE_PROOF_MS }; /* for the proofs of locks and applications */
 
-struct run {
+struct maintain_state {
     struct ctl *ctl;
     const struct invocation *inv;
     struct maintenance m;
@@ -43,7 +43,7 @@ struct run {
     struct ctl_error *e;     /* code 0: no permanent error so far */
 };
 
-static void pause_for(const struct run *r, uint64_t ms)
+static void pause_for(const struct maintain_state *r, uint64_t ms)
 {
     const mono_ms now = mono_now_ms();
     const bool is_limited = r->m.phase == MAINTENANCE_WAITING && r->late_at > now;
@@ -52,7 +52,7 @@ static void pause_for(const struct run *r, uint64_t ms)
 }
 
 /* Prints the reason for waiting, unless only its times have changed and no reminder is due. */
-static void report_reason(struct run *r)
+static void report_reason(struct maintain_state *r)
 {
     struct buf gist = BUF_INIT;
 
@@ -77,7 +77,7 @@ static bool is_for_good(int code)
 }
 
 /* Returns true if a request has succeeded. Keeps a permanent error, or else may pause. */
-static bool has_worked(struct run *r, int code, const struct ctl_error *e)
+static bool has_worked(struct maintain_state *r, int code, const struct ctl_error *e)
 {
     if (is_for_good(code) && !r->e->code) {
         *r->e = *e;
@@ -89,7 +89,7 @@ static bool has_worked(struct run *r, int code, const struct ctl_error *e)
 
 /* ---- Actions. Each returns true if it has succeeded ---- */
 
-static bool store(struct run *r, struct ctl_error *e)
+static bool store(struct maintain_state *r, struct ctl_error *e)
 {
     (void)json_object_set_new(r->record, "was_drained", json_boolean(r->m.was_drained));
     (void)json_object_set_new(r->record, "stays", json_boolean(r->m.stays));
@@ -98,7 +98,7 @@ static bool store(struct run *r, struct ctl_error *e)
     return record_write(r->record, e) == 0;
 }
 
-static void store_or_warn(struct run *r)
+static void store_or_warn(struct maintain_state *r)
 {
     struct ctl_error e;
 
@@ -108,7 +108,7 @@ static void store_or_warn(struct run *r)
     }
 }
 
-static void forget(struct run *r)
+static void forget(struct maintain_state *r)
 {
     struct ctl_error e;
 
@@ -120,7 +120,7 @@ static void forget(struct run *r)
 
 /* Stores the record and takes the permit. The record keeps the lock queues of earlier attempts,
  * because their candidates may not be back yet after a retreat. */
-static bool take(struct run *r)
+static bool take(struct maintain_state *r)
 {
     struct ctl_error e;
     uint64_t index = 0;
@@ -145,7 +145,7 @@ static bool take(struct run *r)
 }
 
 /* Counts the clients into the record, unless earlier work may have ended some of them. */
-static int count_clients(struct run *r, struct ctl_error *e)
+static int count_clients(struct maintain_state *r, struct ctl_error *e)
 {
     if (!r->m.is_untouched && json_object_get(r->record, "clients")) {
         return 0;
@@ -158,7 +158,7 @@ static int count_clients(struct run *r, struct ctl_error *e)
     return 0;
 }
 
-static bool confirm(struct run *r)
+static bool confirm(struct maintain_state *r)
 {
     struct ctl_error e;
 
@@ -169,7 +169,7 @@ static bool confirm(struct run *r)
 }
 
 /* Sends `drain` or `undrain`. A full disk only warns, as the flag works without its file. */
-static bool set_flag(struct run *r, struct admin_request req)
+static bool set_flag(struct maintain_state *r, struct admin_request req)
 {
     struct ctl_error e;
     const int code = drain_send_command(&r->observed.drain, req, &e);
@@ -181,7 +181,7 @@ static bool set_flag(struct run *r, struct admin_request req)
     return has_worked(r, code, &e);
 }
 
-static bool drain(struct run *r)
+static bool drain(struct maintain_state *r)
 {
     const bool is_set =
         set_flag(r, (struct admin_request){.command = "drain", .force = r->m.force});
@@ -191,25 +191,25 @@ static bool drain(struct run *r)
     return is_set;
 }
 
-static bool undrain(struct run *r)
+static bool undrain(struct maintain_state *r)
 {
     return set_flag(r, (struct admin_request){.command = "undrain"});
 }
 
-static bool reclaim(struct run *r)
+static bool reclaim(struct maintain_state *r)
 {
     drain_reclaim(&r->observed.drain);
     return true;
 }
 
 /* Returns the time in ms that programs get to stop, which --wait-timeout must not shorten. */
-static uint32_t grace_of(const struct run *r)
+static uint32_t grace_of(const struct maintain_state *r)
 {
     return command_grace(r->inv) + command_timeout(r->ctl, r->inv) - drain_timeout_ms(&r->observed.drain);
 }
 
 /* Asks raftd to hand over the leadership. If that fails, raftd tries again when it stops. */
-static bool hand_over(struct run *r)
+static bool hand_over(struct maintain_state *r)
 {
     const struct admin_request req = {.command = "step-down", .grace_ms = grace_of(r)};
     struct ctl_error e;
@@ -228,7 +228,7 @@ static bool hand_over(struct run *r)
 }
 
 /* Takes the leadership back. Returns true, because only the next poll shows the result. */
-static bool take_lead(struct run *r)
+static bool take_lead(struct maintain_state *r)
 {
     const struct admin_request req = {
         .command = "transfer", .member_id = r->observed.drain.member, .grace_ms = grace_of(r)};
@@ -247,7 +247,7 @@ static bool take_lead(struct run *r)
     return true;
 }
 
-static bool give_back(struct run *r)
+static bool give_back(struct maintain_state *r)
 {
     struct ctl_error e;
 
@@ -256,7 +256,7 @@ static bool give_back(struct run *r)
 }
 
 /* Deletes the record, and pauses after a drain, so that locks are not disturbed repeatedly. */
-static bool back_off(struct run *r)
+static bool back_off(struct maintain_state *r)
 {
     forget(r);
     r->observed.trial = 0;
@@ -270,7 +270,7 @@ static bool back_off(struct run *r)
     return true;
 }
 
-static void begin_work(struct run *r)
+static void begin_work(struct maintain_state *r)
 {
     if (r->began_at) {
         return;
@@ -295,7 +295,7 @@ static void begin_work(struct run *r)
     client_close(&r->ctl->client); /* the work may restart raftd */
 }
 
-static bool run_program(struct run *r, char *const *argv)
+static bool run_program(struct maintain_state *r, char *const *argv)
 {
     struct buf words = BUF_INIT;
 
@@ -312,7 +312,7 @@ static bool run_program(struct run *r, char *const *argv)
 }
 
 /* Runs the user's command. Status 0 after a signal fails, as the work may be incomplete. */
-static bool run_command(struct run *r)
+static bool run_command(struct maintain_state *r)
 {
     if (run_program(r, r->inv->rest) && interruption_signal() && !r->facts.shuts_down) {
         r->status = 128 + interruption_signal();
@@ -320,12 +320,12 @@ static bool run_command(struct run *r)
     return r->status == 0;
 }
 
-static bool reboot(struct run *r)
+static bool reboot(struct maintain_state *r)
 {
     return run_program(r, (char *const[]){(char[]){"systemctl"}, (char[]){"reboot"}, NULL});
 }
 
-static bool check(struct run *r)
+static bool check(struct maintain_state *r)
 {
     if (host_passes(&r->observed.drain, answer_text(r->record, "check"), &r->reason)) {
         r->checked_at = mono_now_ms();
@@ -340,14 +340,14 @@ static bool check(struct run *r)
 
 /* ---- Final actions. Each returns the exit status, or a negative code ---- */
 
-static int fail(struct run *r, int status)
+static int fail(struct maintain_state *r, int status)
 {
     r->e->status = status;
     r->e->is_routine = true;
     return r->e->code;
 }
 
-static const char *way_out(const struct run *r)
+static const char *way_out(const struct maintain_state *r)
 {
     if (r->facts.is_down) {
         return "raftd does not answer, and no other member can go. First start raftd: journalctl "
@@ -358,7 +358,7 @@ static const char *way_out(const struct run *r)
                              "undrain here";
 }
 
-static int refuse(struct run *r)
+static int refuse(struct maintain_state *r)
 {
     if (obstacle_is_in(r->facts.obstacles, OBSTACLE_REFUSED_START)) {
         return ctl_fail(r->e, -RD_EWOULD_STOP_SERVICE,
@@ -375,7 +375,7 @@ static int refuse(struct run *r)
     return fail(r, SUPERVISOR_FAILED);
 }
 
-static int give_up(struct run *r)
+static int give_up(struct maintain_state *r)
 {
     if (!r->m.is_resumed) {
         forget(r);
@@ -393,7 +393,7 @@ static int give_up(struct run *r)
     return fail(r, SUPERVISOR_WAITED);
 }
 
-static int abandon(struct run *r)
+static int abandon(struct maintain_state *r)
 {
     const struct ctl_error *cause = r->e->code ? r->e : &r->observed.error;
 
@@ -407,7 +407,7 @@ static int abandon(struct run *r)
                     cause->code ? ": " : "", cause->code ? cause->message : "");
 }
 
-static int fail_lost(struct run *r)
+static int fail_lost(struct maintain_state *r)
 {
     (r->m.stays ? store_or_warn : forget)(r);
     record_set_rescue(true);
@@ -421,7 +421,7 @@ static int fail_lost(struct run *r)
     return fail(r, SUPERVISOR_FAILED);
 }
 
-static int fail_command(struct run *r)
+static int fail_command(struct maintain_state *r)
 {
     store_or_warn(r);
     r->facts.is_down =
@@ -433,13 +433,13 @@ static int fail_command(struct run *r)
     return fail(r, r->status);
 }
 
-static int report(struct run *r, const char *state, const char *text)
+static int report(struct maintain_state *r, const char *state, const char *text)
 {
     return r->ctl->json ? ctl_print_json(json_pack("{s:s}", "maintenance", state), r->e)
                         : ctl_printf(r->e, "%s\n", text);
 }
 
-static int leave_open(struct run *r)
+static int leave_open(struct maintain_state *r)
 {
     begin_work(r);
     if (r->m.has_check) {
@@ -452,12 +452,12 @@ static int leave_open(struct run *r)
                       : "this member is in maintenance until raftctl undrain");
 }
 
-static int leave_to_boot(struct run *r)
+static int leave_to_boot(struct maintain_state *r)
 {
     return report(r, "until_boot", "this member is in maintenance until it is back after the boot");
 }
 
-static int finish(struct run *r)
+static int finish(struct maintain_state *r)
 {
     struct buf text = BUF_INIT;
 
@@ -484,8 +484,8 @@ static int finish(struct run *r)
 static const struct act {
     observation_reason_fn *reason; /* describes a wait without an obstacle */
     uint32_t pause_ms;
-    bool (*change)(struct run *r);
-    int (*end)(struct run *r);
+    bool (*change)(struct maintain_state *r);
+    int (*end)(struct maintain_state *r);
 } acts[MAINTENANCE_ACTS] = {
     [MAINTENANCE_AWAIT_RAFTD] = {.reason = observation_put_raftd, .pause_ms = POLL_MS},
     [MAINTENANCE_AWAIT_PERMIT] = {.pause_ms = POLL_MS},
@@ -521,7 +521,7 @@ static const struct act {
 };
 
 /* Checks whether the clients are back after the work. Returns false if the wait has to continue. */
-static bool check_clients(struct run *r)
+static bool check_clients(struct maintain_state *r)
 {
     struct clients *clients = &r->observed.clients;
     struct buf text = BUF_INIT;
@@ -543,13 +543,13 @@ static bool check_clients(struct run *r)
     return has_clients;
 }
 
-static bool is_check_old(const struct run *r)
+static bool is_check_old(const struct maintain_state *r)
 {
     return mono_now_ms() >= r->checked_at + CHECK_OLD_MS;
 }
 
 /* Runs the slow checks before the permit is returned, and then refreshes the other facts. */
-static void check_before_return(struct run *r)
+static void check_before_return(struct maintain_state *r)
 {
     if (!check_clients(r)) {
         return;
@@ -565,7 +565,7 @@ static void check_before_return(struct run *r)
     r->facts.is_check_old = is_check_old(r);
 }
 
-static void check_before_work(struct run *r)
+static void check_before_work(struct maintain_state *r)
 {
     observe_host(&r->observed, &r->m, &r->facts);
     r->checked_at = mono_now_ms();
@@ -576,7 +576,7 @@ static void check_before_work(struct run *r)
 
 /* Returns when --wait-timeout ends this phase, or 0 for never. A timeout of 0 allows one whole
  * attempt, and extra time keeps a short timeout from ending each attempt during its proofs. */
-static mono_ms end_of_phase(const struct run *r)
+static mono_ms end_of_phase(const struct maintain_state *r)
 {
     bool waits = r->m.phase == MAINTENANCE_WAITING;
 
@@ -591,7 +591,7 @@ static mono_ms end_of_phase(const struct run *r)
     return r->late_at + (waits ? 0 : OVERTIME_MS);
 }
 
-static void update_limits(struct run *r)
+static void update_limits(struct maintain_state *r)
 {
     if (is_for_good(r->observed.error.code) && !r->e->code) {
         *r->e = r->observed.error;
@@ -602,7 +602,7 @@ static void update_limits(struct run *r)
 }
 
 /* Updates the facts. After --wait-timeout the old ones stay, as they explain the failure. */
-static void collect_facts(struct run *r)
+static void collect_facts(struct maintain_state *r)
 {
     r->ctl->ends_at = end_of_phase(r);
     const bool is_over =
@@ -621,7 +621,7 @@ static void collect_facts(struct run *r)
 }
 
 /* Describes the first obstacle in `r->reason`. A retreat keeps the reason that caused it. */
-static void describe_obstacle(struct run *r)
+static void describe_obstacle(struct maintain_state *r)
 {
     if (r->m.phase != MAINTENANCE_RETREATING) {
         r->reason.size = 0;
@@ -644,7 +644,7 @@ static void describe_obstacle(struct run *r)
 }
 
 /* Runs the maintenance, and returns its exit status. Waits of one poll are not reported. */
-static int carry_out(struct run *r)
+static int carry_out(struct maintain_state *r)
 {
     for (;;) {
         const struct maintenance before = r->m;
@@ -670,7 +670,7 @@ static int carry_out(struct run *r)
     }
 }
 
-static int load(struct run *r)
+static int load(struct maintain_state *r)
 {
     json_decref(r->record);
     const int code = record_read(&r->record, r->e);
@@ -683,7 +683,7 @@ static int load(struct run *r)
     return code;
 }
 
-static int begin(struct run *r)
+static int begin(struct maintain_state *r)
 {
     const struct invocation *inv = r->inv;
 
@@ -712,13 +712,13 @@ static bool has_booted_since(const json_t *record)
            host_soft_reboots(0) > answer_number(record, "soft_reboots", UINT64_MAX);
 }
 
-static bool is_due_at_boot(struct run *r)
+static bool is_due_at_boot(struct maintain_state *r)
 {
     r->began_at = mono_now_ms();
     return r->record && maintenance_after_boot(&r->m, has_booted_since(r->record));
 }
 
-static bool has_ended(struct run *r)
+static bool has_ended(struct maintain_state *r)
 {
     observe_cluster(&r->observed, r->m.phase, &r->facts);
     return maintenance_has_ended(&r->facts);
@@ -726,7 +726,7 @@ static bool has_ended(struct run *r)
 
 /* Deletes a leftover record, such as a replaced member's. Commands write the record before the
  * permit, so only a check under the file lock is sure. The first avoids it while raftd starts. */
-static void drop_ended_record(struct run *r)
+static void drop_ended_record(struct maintain_state *r)
 {
     const int lock = r->record && has_ended(r) ? record_lock(&r->observed.error) : -1;
 
@@ -740,7 +740,7 @@ static void drop_ended_record(struct run *r)
 
 /* Locks the record and runs the maintenance. --clean-up first checks without the lock, because a
  * maintenance that holds it may itself restart raftd, which runs --clean-up. */
-static int lock_and_begin(struct run *r)
+static int lock_and_begin(struct maintain_state *r)
 {
     const bool is_boot = r->inv->set[OPT_CLEAN_UP];
 
@@ -762,7 +762,7 @@ static int lock_and_begin(struct run *r)
 
 int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct run r = {.ctl = ctl,
+    struct maintain_state r = {.ctl = ctl,
                     .inv = inv,
                     .m = {.force = inv->set[OPT_FORCE],
                           .has_command = inv->rest[0] != NULL,

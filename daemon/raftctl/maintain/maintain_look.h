@@ -14,7 +14,7 @@ struct observation {
     struct permit_view view;
     struct clients clients;
     struct duties duties;
-    struct duty_outlook outlook;
+    struct duty_obstacle outlook;
     mono_ms began_at;       /* when `maintain` began; 0 if this command does not wait */
     mono_ms turn_at;        /* until then, members that need a repair go first */
     bool has_rescued;       /* the last attempt on this host had to take a service back */

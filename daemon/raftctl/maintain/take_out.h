@@ -14,7 +14,7 @@ struct take_out { /* set `read_status`, and zero the others */
     struct admin_request req;
     struct removal machine;
     struct removal_facts facts;
-    struct intent intent;
+    struct replacement_intent intent;
     uint64_t marked_with;     /* the lease with which the member was drained; 0: none */
     uint64_t drained_at;      /* the revision at which that drain has begun; 0: not known */
     struct ctl_error error;   /* of the last action */

@@ -8,7 +8,7 @@
 #include "base/typed.h"
 
 /* Where a key is in the text, as offsets. The end of a line is before its line break. */
-struct found {
+struct key_position {
     unsigned line;           /* of the key; 0: there is none */
     size_t value, value_end; /* in that line: after the =, and its end */
     size_t example_end;      /* of "#key = ..."; 0: there is none */
@@ -37,12 +37,12 @@ static const char *after_name(const char *text, const char *name, const char *en
     return *text && strchr(ends, *text) ? text + 1 : NULL;
 }
 
-static struct found find(const struct buf *text, const char *section, const char *key)
+static struct key_position find(const struct buf *text, const char *section, const char *key)
 {
     struct text_reader lines = text_reader_of(text);
     struct text_line next;
     struct buf copy = BUF_INIT;
-    struct found f = {0};
+    struct key_position f = {0};
     bool is_inside = false;
 
     buf_put(&copy, text->data, text->size);
@@ -59,7 +59,7 @@ static struct found find(const struct buf *text, const char *section, const char
         if (is_inside && is_comment) {
             f.example_end = value ? end : f.example_end;
         } else if (is_inside && value) {
-            f = (struct found){
+            f = (struct key_position){
                 .line = (unsigned)lines.number, .value = (size_t)(value - all), .value_end = end};
         } else if (is_inside && *line) {
             f.section_end = end;
@@ -72,7 +72,7 @@ static struct found find(const struct buf *text, const char *section, const char
 unsigned conf_text_get(const struct buf *text, const char *section, const char *key,
                        struct buf *typed)
 {
-    const struct found f = find(text, section, key);
+    const struct key_position f = find(text, section, key);
 
     if (f.line) {
         buf_put(typed, text->data + f.value, f.value_end - f.value);
@@ -115,7 +115,7 @@ static void put_comment(const char *typed, struct buf *out)
 
 void conf_text_set(struct buf *text, const char *section, const char *key, const char *value)
 {
-    const struct found f = find(text, section, key);
+    const struct key_position f = find(text, section, key);
     const char *eol = line_break(text);
     size_t at = f.example_end ? f.example_end : f.section_end;
     struct buf with = BUF_INIT, old = BUF_INIT;

@@ -27,7 +27,7 @@ enum {
     PROGRESS_MS = 1000,
 };
 
-struct asked {
+struct member_reply {
     int code;                    /* of the member's refusal; 0: none has come */
     char why[2 * PEER_WHY_SIZE]; /* how the last attempt ended; "": the first one is under way */
 };
@@ -35,13 +35,13 @@ struct asked {
 struct inquiry {
     const struct invitation *in;
     struct peer_hello hello;
-    struct asked members[INVITATION_MEMBERS_MAX];
+    struct member_reply members[INVITATION_MEMBERS_MAX];
     mono_ms began, open_since;
 };
 
 /* ---- What the links report ---- */
 
-static struct asked *asked_of(struct inquiry *q, raft_id id)
+static struct member_reply *asked_of(struct inquiry *q, raft_id id)
 {
     uint32_t i = 0;
 
@@ -67,9 +67,9 @@ static int on_check(void *arg, const struct peer_hello *hello, struct peer_refus
     return -RD_EINVALID;
 }
 
-static void on_failed(void *arg, raft_id peer, int code, const char *why, struct peer_signs signs)
+static void on_failed(void *arg, raft_id peer, int code, const char *why, struct peer_dial_failure signs)
 {
-    struct asked *asked = asked_of(arg, peer);
+    struct member_reply *asked = asked_of(arg, peer);
 
     (void)signs;
     (void)code;

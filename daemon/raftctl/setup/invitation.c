@@ -240,19 +240,19 @@ int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_
 
 /* ---- Finding the invitation in a text ---- */
 
-enum finding { WHOLE, EMPTY, FOREIGN, CUT, ALTERED, SEVERAL };
+enum invitation_scan_status { WHOLE, EMPTY, FOREIGN, CUT, ALTERED, SEVERAL };
 
-struct scan {
+struct invitation_scanner {
     const char *at, *end;
     uint32_t version;
     struct buf digits; /* secret */
     size_t wanted;     /* the expected number of digits; 0: not known yet */
 };
 
-static struct scan scan_over(const char *text, size_t size)
+static struct invitation_scanner scan_over(const char *text, size_t size)
 {
     text = size ? text : "";
-    return (struct scan){.at = text, .end = text + size};
+    return (struct invitation_scanner){.at = text, .end = text + size};
 }
 
 static bool is_digit(char c)
@@ -267,12 +267,12 @@ static bool is_filler(char c)
     return (c & 0x80) || isspace((unsigned char)c) || (c && strchr("\"'`>\\", c));
 }
 
-static const char *find_prefix(const struct scan *s)
+static const char *find_prefix(const struct invitation_scanner *s)
 {
     return s->at < s->end ? memmem(s->at, (size_t)(s->end - s->at), PREFIX, strlen(PREFIX)) : NULL;
 }
 
-static enum finding scan_without_prefix(struct scan *s)
+static enum invitation_scan_status scan_without_prefix(struct invitation_scanner *s)
 {
     while (s->at < s->end && is_filler(*s->at)) {
         s->at++;
@@ -289,7 +289,7 @@ static enum finding scan_without_prefix(struct scan *s)
 
 /* Returns the next base64 digit, skipping filler. Returns 0 at the end of the text, and -1 at any
  * other character. */
-static int next(struct scan *s)
+static int next(struct invitation_scanner *s)
 {
     while (s->at < s->end && is_filler(*s->at)) {
         s->at++;
@@ -300,7 +300,7 @@ static int next(struct scan *s)
     return is_digit(*s->at) ? *s->at++ : -1;
 }
 
-static enum finding scan_version(struct scan *s)
+static enum invitation_scan_status scan_version(struct invitation_scanner *s)
 {
     int c = next(s);
 
@@ -310,7 +310,7 @@ static enum finding scan_version(struct scan *s)
     return c == '_' ? WHOLE : c == 0 ? CUT : ALTERED;
 }
 
-static enum finding scan_digits(struct scan *s, size_t count)
+static enum invitation_scan_status scan_digits(struct invitation_scanner *s, size_t count)
 {
     while (s->digits.size < count) {
         int c = next(s);
@@ -322,11 +322,11 @@ static enum finding scan_digits(struct scan *s, size_t count)
     return WHOLE;
 }
 
-static enum finding scan_length(struct scan *s)
+static enum invitation_scan_status scan_length(struct invitation_scanner *s)
 {
     uint8_t head[HEAD_DIGITS];
     size_t size = 0;
-    enum finding found = scan_digits(s, HEAD_DIGITS);
+    enum invitation_scan_status found = scan_digits(s, HEAD_DIGITS);
 
     if (found != WHOLE) {
         return found;
@@ -340,7 +340,7 @@ static enum finding scan_length(struct scan *s)
 
 /* Finds the invitation in a text, collects its base64 digits, and returns whether it is complete.
  * Text before and after the invitation is skipped. */
-static enum finding scan(struct scan *s)
+static enum invitation_scan_status scan(struct invitation_scanner *s)
 {
     const char *prefix = find_prefix(s);
 
@@ -352,7 +352,7 @@ static enum finding scan(struct scan *s)
         return SEVERAL;
     }
     secret_reserve(&s->digits);
-    enum finding found = scan_version(s);
+    enum invitation_scan_status found = scan_version(s);
     found = found == WHOLE ? scan_length(s) : found;
     found = found == WHOLE ? scan_digits(s, s->wanted) : found;
     return found == WHOLE && s->at < s->end && is_digit(*s->at) ? ALTERED : found;
@@ -360,14 +360,14 @@ static enum finding scan(struct scan *s)
 
 bool invitation_is_partial(const char *text, size_t size)
 {
-    struct scan s = scan_over(text, size);
-    enum finding found = scan(&s);
+    struct invitation_scanner s = scan_over(text, size);
+    enum invitation_scan_status found = scan(&s);
 
     secret_done(&s.digits);
     return found == CUT;
 }
 
-static int refuse(enum finding found, const struct scan *s, struct ctl_error *e)
+static int refuse(enum invitation_scan_status found, const struct invitation_scanner *s, struct ctl_error *e)
 {
     static const char *const messages[] = {
         [EMPTY] =
@@ -482,7 +482,7 @@ static bool take_fields(struct cursor *c, struct invitation *in)
     return !c->bad && c->left < 3;
 }
 
-static int take_bytes(const struct scan *s, const struct buf *bytes, struct invitation *out,
+static int take_bytes(const struct invitation_scanner *s, const struct buf *bytes, struct invitation *out,
                       struct ctl_error *e)
 {
     const size_t size = bytes->size - sizeof(uint32_t);
@@ -509,11 +509,11 @@ static int take_bytes(const struct scan *s, const struct buf *bytes, struct invi
 
 int invitation_decode(const char *text, size_t size, struct invitation *out, struct ctl_error *e)
 {
-    struct scan s = scan_over(text, size);
+    struct invitation_scanner s = scan_over(text, size);
     struct buf bytes = BUF_INIT;
 
     *out = (struct invitation){0};
-    enum finding found = scan(&s);
+    enum invitation_scan_status found = scan(&s);
     int code = found == WHOLE ? 0 : refuse(found, &s, e);
     if (found == FOREIGN) {
         explain_encoding(text, size, e);

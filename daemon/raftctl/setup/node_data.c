@@ -40,7 +40,7 @@ static int inspect_job(const void *data_dir, void *answer)
                                                 [STORE_HOLDS_HALF_RESET] = DATA_UNUSED,
                                                 [STORE_HOLDS_USED_STORE] = DATA_UNANSWERED};
     struct node_data *out = answer;
-    enum store_holds holds;
+    enum store_dir_content holds;
     int code = store_offline_peek(data_dir, &holds);
 
     if (code == 0 && holds == STORE_HOLDS_STORE) {
@@ -83,7 +83,7 @@ static void ask_raftd(const struct ctl *ctl, struct node_data *out)
         [RAFTD_NONE] = DATA_UNANSWERED, [RAFTD_SILENT] = DATA_UNANSWERED,
         [RAFTD_IDLE] = DATA_UNUSED,     [RAFTD_EMPTY] = DATA_UNUSED,
         [RAFTD_MEMBER] = DATA_MEMBER,   [RAFTD_REMOVED] = DATA_REMOVED};
-    const struct raftd_seen seen = standstill_query_raftd(ctl, ctl->socket);
+    const struct running_raftd_info seen = standstill_query_raftd(ctl, ctl->socket);
 
     out->kind = kinds[seen.kind];
     out->id = seen.id;

@@ -21,7 +21,7 @@
 #include "raftctl/setup/site.h"
 #include "raftctl/setup/trust.h"
 
-struct renewal {
+struct cert_renewal {
     struct ctl *ctl;
     const struct invocation *inv;
     bool force, is_reloaded;
@@ -38,7 +38,7 @@ struct renewal {
 
 /* ---- Checks ---- */
 
-static int check_identity(const struct renewal *r, struct ctl_error *e)
+static int check_identity(const struct cert_renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
 
@@ -62,7 +62,7 @@ static int check_identity(const struct renewal *r, struct ctl_error *e)
 
 /* Fails if the invitation is for another address than this member's. This host has no CA yet that
  * could vouch for the invitation, and two clusters may have the same name and ids. */
-static int check_address(const struct renewal *r, struct ctl_error *e)
+static int check_address(const struct cert_renewal *r, struct ctl_error *e)
 {
     struct roster roster = {0};
 
@@ -80,7 +80,7 @@ static int check_address(const struct renewal *r, struct ctl_error *e)
                     r->who, r->in->address, own);
 }
 
-static int check_data(const struct renewal *r, struct ctl_error *e)
+static int check_data(const struct cert_renewal *r, struct ctl_error *e)
 {
     const enum node_data_kind kind = r->data.kind;
 
@@ -98,7 +98,7 @@ static int check_data(const struct renewal *r, struct ctl_error *e)
 
 /* Reads the host's TLS files, and checks that they can be replaced. The certificate and the key may
  * be missing, because the invitation replaces them. */
-static int read_files(struct renewal *r, struct ctl_error *e)
+static int read_files(struct cert_renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
     int code = place_check(c->tls_key, e);
@@ -118,7 +118,7 @@ static int read_files(struct renewal *r, struct ctl_error *e)
     return host_files_read(c->tls_ca, &r->ca, NULL, e);
 }
 
-static int check_certificate(const struct renewal *r, struct ctl_error *e)
+static int check_certificate(const struct cert_renewal *r, struct ctl_error *e)
 {
     struct buf lost = BUF_INIT;
     int code = 0;
@@ -145,10 +145,10 @@ static int check_certificate(const struct renewal *r, struct ctl_error *e)
 /* Replaces the node's certificate and key. Two files cannot be replaced atomically, so the key file
  * has both keys for a moment, and raftd uses the key that matches the certificate. The permissions
  * given here apply only to a file that was lost. */
-static int write_files(const struct renewal *r, struct ctl_error *e)
+static int write_files(const struct cert_renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
-    const struct owner owner = owner_of(c->data_dir);
+    const struct data_owner owner = owner_of(c->data_dir);
     const bool is_one_file = place_is_same(c->tls_cert, c->tls_key);
     const struct buf *second = is_one_file ? &r->in->cert : &r->key;
     const struct place_content cert = {
@@ -174,7 +174,7 @@ static int write_files(const struct renewal *r, struct ctl_error *e)
 
 /* ---- The steps ---- */
 
-static bool checks_others(const struct renewal *r)
+static bool checks_others(const struct cert_renewal *r)
 {
     if (!r->data.is_running && !r->force) {
         ctl_warn("join", "raftd does not run here, so it is unknown whether the other members are "
@@ -183,7 +183,7 @@ static bool checks_others(const struct renewal *r)
     return r->data.is_running && !r->force;
 }
 
-static int switch_on(const struct renewal *r, struct ctl_error *e)
+static int switch_on(const struct cert_renewal *r, struct ctl_error *e)
 {
     const char *socket = r->ctl->socket;
     struct host_files *host = NULL;
@@ -201,7 +201,7 @@ static int switch_on(const struct renewal *r, struct ctl_error *e)
     return code;
 }
 
-static int renew(const struct renewal *r, struct ctl_error *e)
+static int renew(const struct cert_renewal *r, struct ctl_error *e)
 {
     const bool keeps_signer =
         certificate_issuers(&r->cert, &r->ca, NULL).ids[0] == r->issuers.ids[0];
@@ -213,7 +213,7 @@ static int renew(const struct renewal *r, struct ctl_error *e)
     return code ? code : write_files(r, e);
 }
 
-static int write_ca_file(const struct renewal *r, const struct buf *before, struct ctl_error *e)
+static int write_ca_file(const struct cert_renewal *r, const struct buf *before, struct ctl_error *e)
 {
     struct buf all = BUF_INIT;
     const struct place_content content = {
@@ -229,7 +229,7 @@ static int write_ca_file(const struct renewal *r, const struct buf *before, stru
     return code;
 }
 
-static int trust(const struct renewal *r, struct ctl_error *e)
+static int trust(const struct cert_renewal *r, struct ctl_error *e)
 {
     if (certificate_is_signed_by(&r->in->cert, &r->ca)) {
         return 0;
@@ -238,7 +238,7 @@ static int trust(const struct renewal *r, struct ctl_error *e)
     return code ? code : write_ca_file(r, &r->ca, e);
 }
 
-static int require_tls(const struct renewal *r, struct ctl_error *e)
+static int require_tls(const struct cert_renewal *r, struct ctl_error *e)
 {
     struct settings_plan *plan = mem_zalloc(sizeof *plan);
     int code = plan_open(r->path, plan, e);
@@ -253,7 +253,7 @@ static int require_tls(const struct renewal *r, struct ctl_error *e)
     return code;
 }
 
-static int refuse_without_certificate(const struct renewal *r, struct ctl_error *e)
+static int refuse_without_certificate(const struct cert_renewal *r, struct ctl_error *e)
 {
     return ctl_fail(e, -RD_ENOT_READY,
                     "%s has no certificate of this CA yet. Nothing was changed. First give "
@@ -263,7 +263,7 @@ static int refuse_without_certificate(const struct renewal *r, struct ctl_error 
 
 /* Makes the member trust only the CA that signed the invitation's certificate, and require TLS. If
  * that is an intermediate CA, its root is removed from the file too. */
-static int trust_only(const struct renewal *r, struct ctl_error *e)
+static int trust_only(const struct cert_renewal *r, struct ctl_error *e)
 {
     if (!certificate_is_signed_by(&r->cert, &r->signer)) {
         return refuse_without_certificate(r, e);
@@ -273,9 +273,9 @@ static int trust_only(const struct renewal *r, struct ctl_error *e)
     return code || !r->config.tls_optional ? code : require_tls(r, e);
 }
 
-static int take_step(struct renewal *r, struct ctl_error *e)
+static int take_step(struct cert_renewal *r, struct ctl_error *e)
 {
-    static int (*const steps[INVITATION_KINDS])(const struct renewal *, struct ctl_error *) = {
+    static int (*const steps[INVITATION_KINDS])(const struct cert_renewal *, struct ctl_error *) = {
         [INVITATION_RENEWAL] = renew,
         [INVITATION_TRUST] = trust,
         [INVITATION_TRUST_ONLY] = trust_only};
@@ -299,7 +299,7 @@ static bool lists_tls(const json_t *keys)
     return false;
 }
 
-static int reload(struct renewal *r, struct ctl_error *e)
+static int reload(struct cert_renewal *r, struct ctl_error *e)
 {
     const struct admin_request req = {.timeout_ms = (uint32_t)r->ctl->timeout_ms};
     struct ctl_error why;
@@ -316,7 +316,7 @@ static int reload(struct renewal *r, struct ctl_error *e)
     return 0;
 }
 
-static void put_result(const struct renewal *r, struct buf *out)
+static void put_result(const struct cert_renewal *r, struct buf *out)
 {
     if (r->in->kind == INVITATION_RENEWAL) {
         buf_printf(out, "%s has a new certificate, ", r->who);
@@ -333,7 +333,7 @@ static void put_result(const struct renewal *r, struct buf *out)
 
 /* Returns true if the renewal has changed a file or a setting. A member without TLS had no files,
  * so it always counts as changed. */
-static bool is_changed(const struct renewal *r)
+static bool is_changed(const struct cert_renewal *r)
 {
     const struct config *c = &r->config;
 
@@ -342,7 +342,7 @@ static bool is_changed(const struct renewal *r)
            (c->tls_optional && r->in->kind == INVITATION_TRUST_ONLY);
 }
 
-static int print(const struct renewal *r, struct ctl_error *e)
+static int print(const struct cert_renewal *r, struct ctl_error *e)
 {
     struct buf out = BUF_INIT;
 
@@ -379,7 +379,7 @@ static bool lacks_identity(const char *path)
     return lacks;
 }
 
-static int load(struct renewal *r, struct ctl_error *e)
+static int load(struct cert_renewal *r, struct ctl_error *e)
 {
     int code = node_config_load(r->inv, &r->config, e);
 
@@ -392,7 +392,7 @@ static int load(struct renewal *r, struct ctl_error *e)
     return code ? code : check_data(r, e);
 }
 
-static int apply(struct renewal *r, struct ctl_error *e)
+static int apply(struct cert_renewal *r, struct ctl_error *e)
 {
     int code = load(r, e);
 
@@ -409,7 +409,7 @@ static int apply(struct renewal *r, struct ctl_error *e)
 static int run(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
                bool prints, struct ctl_error *e)
 {
-    struct renewal *r = mem_zalloc(sizeof *r);
+    struct cert_renewal *r = mem_zalloc(sizeof *r);
     const char *socket = ctl->socket;
 
     r->ctl = ctl;

@@ -214,7 +214,7 @@ static int check_reach(const struct host_files *s, struct ctl_error *e)
 {
     char socket_dir[HOST_PATH_SIZE];
     const char *path = out_of_reach(s, socket_dir);
-    struct place p;
+    struct file_place p;
 
     if (path) {
         return ctl_fail(e, -RD_EPERMISSION,
@@ -282,7 +282,7 @@ int host_files_open(struct ctl *ctl, const struct invocation *inv, struct host_f
 {
     const char *path = node_config_path(inv);
     struct host_files *s = *out = mem_zalloc(sizeof *s);
-    struct place p;
+    struct file_place p;
 
     s->lock = -1;
     (void)umask(077);
@@ -577,7 +577,7 @@ int host_files_plan(struct host_files *s, const struct setup_node *node, struct 
 
 /* Returns the owner and the mode for a node's key. The group may read it only if it has the name of
  * raftd's user, because a group such as "users" may include others. */
-struct file_permissions host_files_key_permissions(const struct owner *o)
+struct file_permissions host_files_key_permissions(const struct data_owner *o)
 {
     struct account group;
 

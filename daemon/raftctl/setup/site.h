@@ -36,7 +36,7 @@ struct host_files {
     bool has_tls;     /* [tls] names a certificate */
     bool is_template; /* the file has [tls] and no id, so a tool owns it */
     uint32_t id;      /* as raftd would find it; 0: none */
-    struct owner owner;
+    struct data_owner owner;
     struct node_data data;
     struct standstill standstill;
     struct settings_plan plan;
@@ -102,6 +102,6 @@ int host_files_write_settings(struct host_files *s, struct ctl_error *e);
 int host_files_lock(const char *file, struct ctl_error *e);
 
 /* Returns the owner and the mode for a node's private key file. */
-struct file_permissions host_files_key_permissions(const struct owner *o);
+struct file_permissions host_files_key_permissions(const struct data_owner *o);
 
 #endif

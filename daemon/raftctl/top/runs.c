@@ -48,7 +48,7 @@ static void put_row(struct table *t, const json_t *run)
     status_cell(t, run);
 }
 
-static void render(const struct result *r, struct buf *out)
+static void render(const struct command_result *r, struct buf *out)
 {
     static const char *const heads[] = {"NAME", "HOST", "STARTED", "TOOK", "STATUS", NULL};
     const json_t *runs = json_object_get(r->answer, "runs");

@@ -129,7 +129,7 @@ int top_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 
 /* ---- locks ---- */
 
-static void put_for_people(const struct result *r, size_t columns, struct buf *out)
+static void put_for_people(const struct command_result *r, size_t columns, struct buf *out)
 {
     enum { ROWS_IN_VIEW = 20 };
     json_t *locks = list_ordered(&lists[LIST_LOCKS], r->answer, 0, false, false);
@@ -151,7 +151,7 @@ static void put_for_people(const struct result *r, size_t columns, struct buf *o
 
 /* Appends the table of locks for a script. It has one row for each lock, so the lines about the
  * hosts are printed separately with ctl_note(). */
-static void put_for_scripts(const struct result *r, struct buf *out)
+static void put_for_scripts(const struct command_result *r, struct buf *out)
 {
     json_t *all = list_ordered(&lists[LIST_LOCKS], r->answer, LIST_LOCKS_BY_NAME, false, false);
     struct buf notes = BUF_INIT;
@@ -169,7 +169,7 @@ static void put_for_scripts(const struct result *r, struct buf *out)
     json_decref(all);
 }
 
-void render_locks(const struct result *r, struct buf *out)
+void render_locks(const struct command_result *r, struct buf *out)
 {
     const struct list *l = &lists[LIST_LOCKS];
     size_t columns = terminal_columns();
@@ -206,7 +206,7 @@ int fill_history(const struct invocation *inv, struct admin_request *req, struct
     return lock_name_read(inv->text[OPT_LOCK], &req->key, e);
 }
 
-static void render_lock_history(const struct result *r, const json_t *changes, struct buf *out)
+static void render_lock_history(const struct command_result *r, const json_t *changes, struct buf *out)
 {
     struct buf name = BUF_INIT, pause = BUF_INIT;
     struct table t = {0};
@@ -233,7 +233,7 @@ static void render_lock_history(const struct result *r, const json_t *changes, s
     buf_done(&name);
 }
 
-void render_history(const struct result *r, struct buf *out)
+void render_history(const struct command_result *r, struct buf *out)
 {
     const json_t *changes = json_object_get(r->answer, "changes");
 

@@ -17,7 +17,7 @@ void commands_text_reset(struct buf *text)
     text->size = 0;
 }
 
-void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
+void commands_reply(struct server *s, struct command_slot *slot, const struct buf *json)
 {
     s->counts.changes.answered += slot->is_change;
     commands_audit_end(s, slot, 0);
@@ -29,8 +29,8 @@ void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
     commands_slot_close(s, slot);
 }
 
-void commands_refuse(struct server *s, struct slot *slot, int code, raft_id leader, const char *why,
-                     struct peer_signs signs)
+void commands_refuse(struct server *s, struct command_slot *slot, int code, raft_id leader, const char *why,
+                     struct peer_dial_failure signs)
 {
     const char *facts = signs.lacks_tls    ? "{\"no_tls\":true}"
                         : signs.is_emptied ? "{\"emptied\":true}"
@@ -42,12 +42,12 @@ void commands_refuse(struct server *s, struct slot *slot, int code, raft_id lead
     commands_slot_close(s, slot);
 }
 
-void commands_reply_error(struct server *s, struct slot *slot, int code, const char *why)
+void commands_reply_error(struct server *s, struct command_slot *slot, int code, const char *why)
 {
-    commands_refuse(s, slot, code, 0, why, (struct peer_signs){0});
+    commands_refuse(s, slot, code, 0, why, (struct peer_dial_failure){0});
 }
 
-static void run_answer(struct server *s, struct slot *slot, const struct node_answer *answer)
+static void run_answer(struct server *s, struct command_slot *slot, const struct node_answer *answer)
 {
     commands_text_reset(&s->json);
     slot->node_answer = answer;
@@ -65,7 +65,7 @@ static bool is_rescue(const struct server *s)
 
 static void answer_one(struct server *s, const struct node_answer *a)
 {
-    struct slot *slot = commands_slot_find(s, a->token);
+    struct command_slot *slot = commands_slot_find(s, a->token);
 
     if (!slot) {
         return; /* cancelled while the answer was on its way */
@@ -74,7 +74,7 @@ static void answer_one(struct server *s, const struct node_answer *a)
         char why[NODE_REASON_SIZE];
         refusal_explain(a, why, sizeof why);
         commands_refuse(s, slot, a->code, a->leader, why,
-                        (struct peer_signs){.lacks_tls = a->lacks_tls});
+                        (struct peer_dial_failure){.lacks_tls = a->lacks_tls});
         return;
     }
     run_answer(s, slot, a);
@@ -109,7 +109,7 @@ void commands_queries_run(struct server *s)
     }
     node_public_get(s->node, s->now, &s->view);
     for (uint32_t i = 0; i < s->queries.count; i++) {
-        struct slot *slot = commands_slot_find(s, s->queries.items[i]);
+        struct command_slot *slot = commands_slot_find(s, s->queries.items[i]);
 
         if (slot) {
             run_answer(s, slot, NULL);
@@ -123,7 +123,7 @@ void commands_queries_run(struct server *s)
 void commands_stop(struct server *s)
 {
     for (uint32_t i = 0; i < s->slots_count; i++) {
-        struct slot *slot = &s->slots[i];
+        struct command_slot *slot = &s->slots[i];
         if (slot->web) { /* its connection is about to be closed */
             commands_slot_close(s, slot);
         } else if (slot->answer) {

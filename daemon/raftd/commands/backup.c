@@ -30,7 +30,7 @@ static bool has_intact_majority(const struct server *s)
 /* Continues a backup after its linearizable read. Either the node has applied all writes that were
  * acknowledged before the request, or its memory may be the last copy. commands_backups_turn() does
  * the rest. */
-static void begin(struct server *s, struct slot *slot)
+static void begin(struct server *s, struct command_slot *slot)
 {
     slot->backup->is_unconfirmed = slot->node_answer->code != 0;
     if (slot->backup->is_unconfirmed && has_intact_majority(s)) {
@@ -57,7 +57,7 @@ static void run_backup(void *server, struct admin_call *call, struct admin_reque
         return;
     }
     uint64_t token = commands_slot_open(s, begin, call);
-    struct backup *b = mem_zalloc(sizeof *b);
+    struct backup_stream *b = mem_zalloc(sizeof *b);
     b->until = s->now + r->timeout_ms;
     commands_slot_find(s, token)->backup = b;
     s->backups++;
@@ -73,10 +73,10 @@ const struct admin_command commands_backup_table[] = {
 
 /* Returns the next backup, from slot `*at` on, that waits only for its checkpoint or its client,
  * and advances `*at`. Returns NULL if there are no more. */
-static struct slot *next_backup(const struct server *s, uint32_t *at)
+static struct command_slot *next_backup(const struct server *s, uint32_t *at)
 {
     while (s->backups > 0 && *at < s->slots_count) {
-        struct slot *slot = &s->slots[(*at)++];
+        struct command_slot *slot = &s->slots[(*at)++];
         if (slot->backup && slot->backup->wanted > 0) {
             return slot;
         }
@@ -84,20 +84,20 @@ static struct slot *next_backup(const struct server *s, uint32_t *at)
     return NULL;
 }
 
-static bool has_space(const struct slot *slot)
+static bool has_space(const struct command_slot *slot)
 {
     return admin_call_unsent(slot->call) < UNSENT_BYTES;
 }
 
 /* Returns true if both the client and the disk are ready for the next piece of the backup. */
-static bool can_send(const struct slot *slot)
+static bool can_send(const struct command_slot *slot)
 {
     void *snapshot = slot->backup->snapshot;
 
     return snapshot && has_space(slot) && server_snapshot_is_ready(snapshot);
 }
 
-static mono_ms overdue_at(const struct backup *b)
+static mono_ms overdue_at(const struct backup_stream *b)
 {
     if (!b->snapshot) {
         return b->until;
@@ -110,7 +110,7 @@ mono_ms commands_backups_due(const struct server *s)
     mono_ms due = UINT64_MAX;
     uint32_t at = 0;
 
-    for (const struct slot *slot = next_backup(s, &at); slot; slot = next_backup(s, &at)) {
+    for (const struct command_slot *slot = next_backup(s, &at); slot; slot = next_backup(s, &at)) {
         mono_ms own = can_send(slot) ? s->now : overdue_at(slot->backup);
         due = mono_earlier(due, own);
     }
@@ -119,9 +119,9 @@ mono_ms commands_backups_due(const struct server *s)
 
 /* ---- Timeouts ---- */
 
-static void fail_overdue(struct server *s, struct slot *slot)
+static void fail_overdue(struct server *s, struct command_slot *slot)
 {
-    const struct backup *b = slot->backup;
+    const struct backup_stream *b = slot->backup;
     char why[192];
 
     if (b->snapshot ? has_space(slot) : node_checkpointed_to(s->node) >= b->wanted) {
@@ -154,7 +154,7 @@ static void piece_begin(struct server *s, enum stream_kind kind)
 
 /* Sends the piece in s->json to the client, and counts its bytes. The origin and the tail are not
  * counted, because the total covers only the head and the rows. */
-static void piece_end(struct server *s, struct slot *slot)
+static void piece_end(struct server *s, struct command_slot *slot)
 {
     const bool counts = s->json.data[0] == STREAM_HEAD || s->json.data[0] == STREAM_ROWS;
 
@@ -162,7 +162,7 @@ static void piece_end(struct server *s, struct slot *slot)
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
 
-static void send_beginning(struct server *s, struct slot *slot)
+static void send_beginning(struct server *s, struct command_slot *slot)
 {
     struct stream_origin origin = {
         .node = s->config->node_id, .created_ms = mono_wall_ms(), .version = RAFTD_VERSION};
@@ -180,9 +180,9 @@ static void send_beginning(struct server *s, struct slot *slot)
     piece_end(s, slot);
 }
 
-static void open_rows(struct server *s, struct slot *slot)
+static void open_rows(struct server *s, struct command_slot *slot)
 {
-    struct backup *b = slot->backup;
+    struct backup_stream *b = slot->backup;
 
     b->snapshot = server_files_status(s) ? server_snapshot_of_memory(s, &b->mark)
                                           : server_snapshot_open(s, &b->mark);
@@ -194,9 +194,9 @@ static void open_rows(struct server *s, struct slot *slot)
     }
 }
 
-static void finish(struct server *s, struct slot *slot)
+static void finish(struct server *s, struct command_slot *slot)
 {
-    const struct backup *b = slot->backup;
+    const struct backup_stream *b = slot->backup;
 
     piece_begin(s, STREAM_TAIL);
     stream_put_tail(&s->json, b->sent);
@@ -206,9 +206,9 @@ static void finish(struct server *s, struct slot *slot)
     commands_reply(s, slot, &s->json);
 }
 
-static void send_rows(struct server *s, struct slot *slot)
+static void send_rows(struct server *s, struct command_slot *slot)
 {
-    struct backup *b = slot->backup;
+    struct backup_stream *b = slot->backup;
 
     piece_begin(s, STREAM_ROWS);
     int more = server_snapshot_read(s, b->snapshot, SERVER_PIECE_BYTES, &s->json);
@@ -229,9 +229,9 @@ static void send_rows(struct server *s, struct slot *slot)
     b->all_read = more == 0;
 }
 
-static void go_on(struct server *s, struct slot *slot)
+static void go_on(struct server *s, struct command_slot *slot)
 {
-    const struct backup *b = slot->backup;
+    const struct backup_stream *b = slot->backup;
     const bool is_on_disk = node_checkpointed_to(s->node) >= b->wanted;
 
     if (can_send(slot)) {
@@ -257,7 +257,7 @@ void commands_backups_turn(struct server *s)
 {
     uint32_t at = 0;
 
-    for (struct slot *slot = next_backup(s, &at); slot; slot = next_backup(s, &at)) {
+    for (struct command_slot *slot = next_backup(s, &at); slot; slot = next_backup(s, &at)) {
         go_on(s, slot);
     }
 }

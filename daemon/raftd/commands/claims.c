@@ -35,7 +35,7 @@ static void record_claim(struct server *s, struct admin_call *call, const struct
 
 /* ---- Which node leads ---- */
 
-static void answer_leader(struct server *s, struct slot *slot)
+static void answer_leader(struct server *s, struct command_slot *slot)
 {
     const struct node_public *p = &s->view;
     const struct report_leader leader = show_leader(s, p);
@@ -49,7 +49,7 @@ static void answer_leader(struct server *s, struct slot *slot)
     commands_reply(s, slot, &s->json);
 }
 
-static void answer_is_leader(struct server *s, struct slot *slot)
+static void answer_is_leader(struct server *s, struct command_slot *slot)
 {
     struct node_public now = s->view;
 
@@ -110,7 +110,7 @@ static const char *stop_limit(const struct server *s, struct node_stop stop,
 
 /* Answers `hold` with a claim to lead, or with the reason why there is none. It gives no new claim
  * during a handover or a stop, which would have to wait for its release. */
-static void answer_hold(struct server *s, struct slot *slot)
+static void answer_hold(struct server *s, struct command_slot *slot)
 {
     const struct node_stop stop = node_stop_of_holders(s->node);
     struct report_hold hold = {.self = s->config->node_id, .cluster = calls_cluster(&s->calls)};
@@ -324,7 +324,7 @@ static bool watch_differs(struct server *s)
 
 /* Sends the current leadership status to one watcher. An exec that would get no claim from `hold`
  * during a handover gets none from its stream either. */
-static void send_view(struct server *s, const struct slot *slot)
+static void send_view(struct server *s, const struct command_slot *slot)
 {
     struct node_public view = s->view;
     const bool is_duplicate = withhold_from_duplicate(s, slot->call, &view);
@@ -349,7 +349,7 @@ static void send_view(struct server *s, const struct slot *slot)
 }
 
 /* Sends the first line of a watch. commands_watchers_run() sends the later ones. */
-static void answer_watch(struct server *s, struct slot *slot)
+static void answer_watch(struct server *s, struct command_slot *slot)
 {
     (void)watch_differs(s);
     put_watch(s, &s->view);
@@ -379,7 +379,7 @@ void commands_watchers_run(struct server *s)
 
 /* Makes a duplicate exec an instance if its name has become free. It also gets a new line on its
  * stream, because it asks for a claim only when the stream reports one. */
-static void admit_duplicate(struct server *s, const struct slot *slot)
+static void admit_duplicate(struct server *s, const struct command_slot *slot)
 {
     const struct named_exec *exec = holders_exec(&s->holders, admin_call_client(slot->call));
 

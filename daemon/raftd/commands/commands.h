@@ -5,9 +5,9 @@
 
 #include "raftd/show/show.h"
 
-struct slot;
+struct command_slot;
 
-struct backup {        /* a backup that a client receives */
+struct backup_stream {        /* a backup that a client receives */
     mono_ms until;     /* deadline for the first piece */
     raft_index wanted; /* the rows on disk have to be as of this entry; 0: not known yet */
     void *snapshot;    /* the reader of the rows; NULL until it is opened */
@@ -26,7 +26,7 @@ struct slot_lock {     /* a request for the state of a lock */
 };
 
 struct slot_change { /* a change of the membership or leader, and what was known at its start */
-    struct report_asked asked;
+    struct report_change_request asked;
     char leaving[PEER_NAME_SIZE]; /* the name of the member that the change removes */
     raft_id leader;
     struct peer_host host; /* show_application_host() */
@@ -35,13 +35,13 @@ struct slot_change { /* a change of the membership or leader, and what was known
 
 /* Answers the request with commands_reply() or commands_reply_error(), or sends one of several
  * replies. `s->json` is empty. */
-typedef void commands_answer_fn(struct server *s, struct slot *slot);
+typedef void commands_answer_fn(struct server *s, struct command_slot *slot);
 /* ANSWERED_BY() wraps such a function as the `detail` of a command, and ANSWER_OF() gets it back
  * from a call. */
 #define ANSWERED_BY(answer) (&(commands_answer_fn *const){answer})
 #define ANSWER_OF(call) (*(commands_answer_fn *const *)admin_call_detail(call))
 
-struct slot {                   /* an open request that is not a call of the engine */
+struct command_slot {                   /* an open request that is not a call of the engine */
     commands_answer_fn *answer; /* NULL: the slot is free */
     uint32_t generation;        /* keeps the token of an earlier request from finding the slot */
     uint32_t next_free;
@@ -56,7 +56,7 @@ struct slot {                   /* an open request that is not a call of the eng
     mono_ms ordered_at;
     struct link *probe;                    /* for `identify`; owned */
     const struct node_answer *node_answer; /* valid while `answer` runs, if the node was asked */
-    struct backup *backup;                 /* for `backup`; owned */
+    struct backup_stream *backup;                 /* for `backup`; owned */
     struct slot_lock lock;
 };
 
@@ -75,20 +75,20 @@ extern const struct admin_command commands_audit_table[];      /* orders.c */
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call);
 /* Returns the slot with this token, or NULL if the request has ended. The pointer is valid until
  * the next commands_slot_open(). */
-struct slot *commands_slot_find(const struct server *s, uint64_t token);
+struct command_slot *commands_slot_find(const struct server *s, uint64_t token);
 /* Frees the slot and everything that it owns. */
-void commands_slot_close(struct server *s, struct slot *slot);
+void commands_slot_close(struct server *s, struct command_slot *slot);
 /* Cancels the open request of a client that has disconnected. A callback of struct admin_ops. */
 void commands_cancel(void *server, struct admin_call *call);
 void commands_queue(struct server_tokens *queue, uint64_t token);
 
 /* answers.c: sends the final, successful reply to a request, and closes the slot. */
-void commands_reply(struct server *s, struct slot *slot, const struct buf *json);
+void commands_reply(struct server *s, struct command_slot *slot, const struct buf *json);
 /* Sends an error as the final reply on the admin socket, and closes the slot. It must not be used
  * for views. `leader` is the node to ask instead, or 0. */
-void commands_refuse(struct server *s, struct slot *slot, int code, raft_id leader, const char *why,
-                     struct peer_signs signs);
-void commands_reply_error(struct server *s, struct slot *slot, int code, const char *why);
+void commands_refuse(struct server *s, struct command_slot *slot, int code, raft_id leader, const char *why,
+                     struct peer_dial_failure signs);
+void commands_reply_error(struct server *s, struct command_slot *slot, int code, const char *why);
 /* Empties a reply buffer, and frees its memory if it has grown large. */
 void commands_text_reset(struct buf *text);
 /* Answers the requests that the node has finished. */
@@ -127,10 +127,10 @@ void commands_views_ask(struct server *s, uint32_t count);
 
 /* orders.c: creates an audit record for the request, unless it is one step of a command that is
  * already recorded. `member` is the member that the request is about, or 0. */
-void commands_audit_begin(struct server *s, struct slot *slot, const struct admin_request *r,
+void commands_audit_begin(struct server *s, struct command_slot *slot, const struct admin_request *r,
                           raft_id member);
 /* Completes the request's audit record with the result `code`, if the request has a record. */
-void commands_audit_end(struct server *s, const struct slot *slot, int code);
+void commands_audit_end(struct server *s, const struct command_slot *slot, int code);
 /* Creates an audit record if `a` ends a leadership transfer from the [api] port. Call it before the
  * call gets `a`. */
 void commands_audit_call(struct server *s, const struct node_answer *a);

@@ -8,16 +8,16 @@
 
 enum { PROBES_MAX = 32 };
 
-static void reply(struct server *s, struct slot *slot, raft_id id)
+static void reply(struct server *s, struct command_slot *slot, raft_id id)
 {
     commands_text_reset(&s->json);
     buf_printf(&s->json, "{\"id\":%" PRIu32 "}", id);
     commands_reply(s, slot, &s->json);
 }
 
-static void answer_if_ended(struct server *s, struct slot *slot)
+static void answer_if_ended(struct server *s, struct command_slot *slot)
 {
-    const struct net_found found = net_probe_result(slot->probe);
+    const struct net_probe_outcome found = net_probe_result(slot->probe);
 
     if (found.id) {
         reply(s, slot, found.id);
@@ -46,7 +46,7 @@ static raft_id linked_member_at(const struct server *s, const char *address)
 static void run(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
-    struct slot *slot = commands_slot_find(s, commands_slot_open(s, answer_if_ended, call));
+    struct command_slot *slot = commands_slot_find(s, commands_slot_open(s, answer_if_ended, call));
     const raft_id member = linked_member_at(s, r->address);
 
     if (member) {

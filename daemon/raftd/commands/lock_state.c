@@ -13,7 +13,7 @@ enum { BEAT_MS = 250 };
 enum { SEARCHED_PER_MS = 100 };
 
 /* Returns a nonzero hash of the lock state that the client would get, to detect changes. */
-static uint64_t state_hash_of(const struct server *s, const struct slot *slot, bool is_certain)
+static uint64_t state_hash_of(const struct server *s, const struct command_slot *slot, bool is_certain)
 {
     const struct state_kv holder = lock_holder(node_state(s->node), slot->lock.name);
     const struct cursor name = cursor_over(slot->lock.name->data, slot->lock.name->size);
@@ -25,12 +25,12 @@ static uint64_t state_hash_of(const struct server *s, const struct slot *slot, b
 }
 
 /* Sends the lock state in `s->json` as the final reply. */
-static void answer_once(struct server *s, struct slot *slot)
+static void answer_once(struct server *s, struct command_slot *slot)
 {
     commands_reply(s, slot, &s->json);
 }
 
-static void answer_more(struct server *s, struct slot *slot)
+static void answer_more(struct server *s, struct command_slot *slot)
 {
     (void)admin_answer_more(slot->call, s->json.data, s->json.size);
 }
@@ -45,7 +45,7 @@ static void send_lock_states(void *server, void *client, const char *unconfirmed
     (void)client;
     all->is_reading = false;
     all->read_at = s->now + BEAT_MS;
-    for (struct slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
+    for (struct command_slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
         if (!slot->lock.name) {
             continue;
         }
@@ -74,7 +74,7 @@ static bool has_news(struct server *s)
     }
     s->lock_states.search_at = s->now + s->lock_states.count / SEARCHED_PER_MS;
     s->lock_states.index = index;
-    for (const struct slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
+    for (const struct command_slot *slot = s->slots; slot < s->slots + s->slots_count; slot++) {
         if (slot->lock.name && slot->lock.last_hash != state_hash_of(s, slot, true)) {
             return true;
         }
@@ -109,7 +109,7 @@ static void begin(void *server, struct admin_call *call, struct admin_request *r
                      NULL, 0);
         return;
     }
-    struct slot *slot = commands_slot_find(s, commands_slot_open(s, ANSWER_OF(call), call));
+    struct command_slot *slot = commands_slot_find(s, commands_slot_open(s, ANSWER_OF(call), call));
     slot->lock = (struct slot_lock){.name = blob_take(&r->key), .read = s->lock_states.reads + 1};
     s->lock_states.count++;
     s->lock_states.read_at = 0;

@@ -19,7 +19,7 @@ static uint64_t open_change(struct server *s, commands_answer_fn *answer, struct
     return token;
 }
 
-static void answer_bootstrap(struct server *s, struct slot *slot)
+static void answer_bootstrap(struct server *s, struct command_slot *slot)
 {
     const struct uuid cluster = calls_cluster(&s->calls);
 
@@ -81,7 +81,7 @@ static void put_result(struct server *s, const struct slot_change *c,
 {
     const struct raft_member *member =
         membership_find(raft_membership(node_raft(s->node)), c->asked.id);
-    struct report_words words = {.name = node_member_name(s->node, c->asked.id),
+    struct report_change_texts words = {.name = node_member_name(s->node, c->asked.id),
                                  .role = member ? report_role_text(member->role) : NULL,
                                  .old_name = c->leaving};
     struct buf warning = BUF_INIT;
@@ -98,7 +98,7 @@ static void put_result(struct server *s, const struct slot_change *c,
     buf_done(&warning);
 }
 
-static void answer_change(struct server *s, struct slot *slot)
+static void answer_change(struct server *s, struct command_slot *slot)
 {
     const struct node_answer *answer = slot->node_answer;
 

@@ -123,7 +123,7 @@ static void set_end(struct audit_record *o, uint64_t took_ms, int status, int co
     (void)snprintf(o->error, sizeof o->error, "%s", code ? err_name(code) : "");
 }
 
-void commands_audit_begin(struct server *s, struct slot *slot, const struct admin_request *r,
+void commands_audit_begin(struct server *s, struct command_slot *slot, const struct admin_request *r,
                           raft_id member)
 {
     const struct audit_record o = make_record(s, admin_call_credentials(slot->call), r->command, member);
@@ -136,7 +136,7 @@ void commands_audit_begin(struct server *s, struct slot *slot, const struct admi
     add_record(s, &o);
 }
 
-void commands_audit_end(struct server *s, const struct slot *slot, int code)
+void commands_audit_end(struct server *s, const struct command_slot *slot, int code)
 {
     struct audit_record o = {.id = slot->audit_id};
 

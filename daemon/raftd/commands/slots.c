@@ -1,19 +1,19 @@
 /* Open requests about the node and the cluster. A token finds its request until the request ends. */
 #include "raftd/commands/commands.h"
 
-static uint64_t token_of(const struct server *s, const struct slot *slot)
+static uint64_t token_of(const struct server *s, const struct command_slot *slot)
 {
     return (uint64_t)slot->generation << 32 | (uint64_t)(slot - s->slots + 1);
 }
 
-struct slot *commands_slot_find(const struct server *s, uint64_t token)
+struct command_slot *commands_slot_find(const struct server *s, uint64_t token)
 {
     uint32_t position = (uint32_t)token;
 
     if (position == 0 || position > s->slots_count) {
         return NULL;
     }
-    struct slot *slot = &s->slots[position - 1];
+    struct command_slot *slot = &s->slots[position - 1];
     return slot->answer && slot->generation == (uint32_t)(token >> 32) ? slot : NULL;
 }
 
@@ -21,20 +21,20 @@ uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct
 {
     if (s->slots_free == 0) {
         s->slots = mem_grow(s->slots, s->slots_count, &s->slots_capacity, sizeof *s->slots);
-        s->slots[s->slots_count] = (struct slot){0};
+        s->slots[s->slots_count] = (struct command_slot){0};
         s->slots_free = ++s->slots_count;
     }
-    struct slot *slot = &s->slots[s->slots_free - 1];
+    struct command_slot *slot = &s->slots[s->slots_free - 1];
     uint32_t generation = slot->generation + 1;
     s->slots_free = slot->next_free;
-    *slot = (struct slot){.answer = answer, .generation = generation, .call = call};
+    *slot = (struct command_slot){.answer = answer, .generation = generation, .call = call};
     if (call) {
         admin_call_set(call, token_of(s, slot));
     }
     return token_of(s, slot);
 }
 
-void commands_slot_close(struct server *s, struct slot *slot)
+void commands_slot_close(struct server *s, struct command_slot *slot)
 {
     s->watches -= slot->is_watching;
     s->backups -= slot->backup != NULL;
@@ -51,14 +51,14 @@ void commands_slot_close(struct server *s, struct slot *slot)
         raft_point_done(&slot->backup->mark.at);
         mem_free(slot->backup);
     }
-    *slot = (struct slot){.generation = slot->generation, .next_free = s->slots_free};
+    *slot = (struct command_slot){.generation = slot->generation, .next_free = s->slots_free};
     s->slots_free = (uint32_t)(slot - s->slots + 1);
 }
 
 void commands_cancel(void *server, struct admin_call *call)
 {
     struct server *s = server;
-    struct slot *slot = commands_slot_find(s, admin_call_get(call));
+    struct command_slot *slot = commands_slot_find(s, admin_call_get(call));
 
     if (slot) {
         node_cancel(s->node, admin_call_get(call));

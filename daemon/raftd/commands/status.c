@@ -7,9 +7,9 @@
 
 enum { PROGRESS_MS = 500 }; /* the longest wait for the leader's report */
 
-static void answer_status(struct server *s, struct slot *slot)
+static void answer_status(struct server *s, struct command_slot *slot)
 {
-    struct server_shown *shown = &s->shown;
+    struct server_rendered *shown = &s->shown;
     const bool is_privileged = slot->call && admin_call_may(slot->call, ADMIN_CHANGE);
     struct buf *json = &shown->status[is_privileged];
 
@@ -24,9 +24,9 @@ static void answer_status(struct server *s, struct slot *slot)
     commands_reply(s, slot, json);
 }
 
-static void answer_members(struct server *s, struct slot *slot)
+static void answer_members(struct server *s, struct command_slot *slot)
 {
-    struct server_shown *shown = &s->shown;
+    struct server_rendered *shown = &s->shown;
 
     if (shown->members.size == 0) {
         struct report_members members;
@@ -53,7 +53,7 @@ static void ask(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
     uint64_t token = commands_slot_open(s, ANSWER_OF(call), call);
-    struct slot *slot = commands_slot_find(s, token);
+    struct command_slot *slot = commands_slot_find(s, token);
 
     slot->is_view = true;
     slot->wait_ms = min_u32(r->timeout_ms, PROGRESS_MS);
@@ -77,7 +77,7 @@ const struct admin_command commands_status_table[] = {
 static void ask_from_web(struct server *s, struct monitor_call *call, commands_answer_fn *answer)
 {
     uint64_t token = commands_slot_open(s, answer, NULL);
-    struct slot *slot = commands_slot_find(s, token);
+    struct command_slot *slot = commands_slot_find(s, token);
 
     slot->web = call;
     slot->is_view = true;
@@ -94,7 +94,7 @@ void commands_views_ask(struct server *s, uint32_t count)
 {
     for (uint32_t i = 0; i < s->views.count; i++) {
         const uint64_t token = s->views.items[i];
-        const struct slot *slot = commands_slot_find(s, token);
+        const struct command_slot *slot = commands_slot_find(s, token);
 
         if (i >= count) {
             s->views.items[i - count] = token;
@@ -117,7 +117,7 @@ void commands_web_members(void *server, struct monitor_call *call)
 
 /* ---- `overview`, `locks` and `history` ---- */
 
-static void answer_shared(struct server *s, struct slot *slot, struct buf *shown,
+static void answer_shared(struct server *s, struct command_slot *slot, struct buf *shown,
                           void (*put)(void *server, struct buf *out))
 {
     if (shown->size == 0) {
@@ -126,7 +126,7 @@ static void answer_shared(struct server *s, struct slot *slot, struct buf *shown
     commands_reply(s, slot, shown);
 }
 
-static void answer_overview(struct server *s, struct slot *slot)
+static void answer_overview(struct server *s, struct command_slot *slot)
 {
     if (admin_call_may(slot->call, ADMIN_CHANGE)) {
         show_overview_all(s, &s->json);
@@ -136,7 +136,7 @@ static void answer_overview(struct server *s, struct slot *slot)
     }
 }
 
-static void answer_history(struct server *s, struct slot *slot)
+static void answer_history(struct server *s, struct command_slot *slot)
 {
     if (admin_call_may(slot->call, ADMIN_CHANGE)) {
         show_history_all(s, &s->json);
@@ -185,7 +185,7 @@ static void put_pid(void *server, struct application *app)
 
 /* Answers `application-pids` with the pids of the trusted applications, by which `raftctl report`
  * finds their systemd units. */
-static void answer_pids(struct server *s, struct slot *slot)
+static void answer_pids(struct server *s, struct command_slot *slot)
 {
     buf_put_str(&s->json, "{\"pids\":[");
     admin_visit_applications(s->admin, put_pid);

@@ -21,7 +21,7 @@ enum {
 
 struct memory {
     struct store_worker worker;
-    struct map {
+    struct mapped_file {
         void *start, *end;
     } maps[MAPS_MAX];
     uint32_t maps_count;
@@ -132,7 +132,7 @@ static void find_maps(struct memory *m)
         return;
     }
     while (m->maps_count < MAPS_MAX && getline(&line, &capacity, maps) >= 0) {
-        struct map *map = &m->maps[m->maps_count];
+        struct mapped_file *map = &m->maps[m->maps_count];
         char permissions[5];
 
         m->maps_count += sscanf(line, "%p-%p %4s", &map->start, &map->end, permissions) == 3 &&
@@ -145,7 +145,7 @@ static void find_maps(struct memory *m)
 /* Drops the pages of a mapped file from the process's resident memory, which checkpoints would
  * double over time. The pages stay in the kernel's cache, so a reader that needs one again does not
  * wait for the disk. */
-static void unmap_pages(const struct map *map)
+static void unmap_pages(const struct mapped_file *map)
 {
     (void)madvise(map->start, (size_t)((char *)map->end - (char *)map->start), MADV_DONTNEED);
 }

@@ -50,7 +50,7 @@ struct server_tokens { /* a queue of slot tokens, in the order of their requests
 
 /* Answers that are rendered once for all clients that are answered at the same time. They are empty
  * in between. */
-struct server_shown {
+struct server_rendered {
     struct buf status[2]; /* for unprivileged clients, and for privileged ones */
     struct buf members;
     struct buf overview, history; /* as unprivileged clients see them */
@@ -198,7 +198,7 @@ struct server {
     uint32_t inbox_count, inbox_capacity;
     uint64_t inbox_dropped;
 
-    struct slot *slots; /* commands/ */
+    struct command_slot *slots; /* commands/ */
     uint32_t slots_count, slots_capacity;
     uint32_t slots_free; /* index + 1 of the first free slot; 0: none */
     /* requests that only read the node; answered at the end of the turn */
@@ -255,7 +255,7 @@ struct server {
     struct buf watch_seen;      /* last sent to watchers, without values that always change */
     struct node_public view;    /* this node, as queries and watchers see it in this turn */
     struct buf json;            /* the reply being written */
-    struct server_shown shown;
+    struct server_rendered shown;
     struct leader_history leaders;
     struct past_problems past;
     struct past_problems failures; /* failures of services, which have no duration */

@@ -23,7 +23,7 @@ void lock_changes_put_name(struct jw *j, raft_id id, const char *name)
     }
 }
 
-void lock_changes_put_former_names(struct jw *j, const struct node_formers *former)
+void lock_changes_put_former_names(struct jw *j, const struct node_former_list *former)
 {
     if (former->count == 0) {
         return;
@@ -38,7 +38,7 @@ void lock_changes_put_former_names(struct jw *j, const struct node_formers *form
 void lock_changes_put_names(struct jw *j, const struct node *node)
 {
     const struct raft_membership *m = raft_membership(node_raft(node));
-    struct node_formers former;
+    struct node_former_list former;
 
     jw_object(j, "member_names");
     for (uint32_t i = 0; i < m->members_count; i++) {

@@ -16,7 +16,7 @@ void lock_changes_put_name(struct jw *j, raft_id id, const char *name);
 /* Writes the object `member_names`, which maps ids to names, and `former_names` for the removed
  * members. */
 void lock_changes_put_names(struct jw *j, const struct node *node);
-void lock_changes_put_former_names(struct jw *j, const struct node_formers *former);
+void lock_changes_put_former_names(struct jw *j, const struct node_former_list *former);
 /* Adds to a lock's entry in a list whether the lock flaps, and a short form of its last `most`
  * changes. `r` may be NULL. */
 void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t most,

@@ -190,18 +190,18 @@ static void put_free_lock(struct jw *j, const struct lock_view *v, const struct 
 
 /* ---- Which locks are listed ---- */
 
-struct choice { /* locks that were selected from a scan */
+struct lock_selection { /* locks that were selected from a scan */
     const struct lock_facts *locks[LOCK_LIST_CHOSEN_MAX];
     uint32_t count;
     uint32_t all; /* includes the locks that did not fit */
 };
 
-enum group { ABANDONED, FREE_IN_TROUBLE, FREE, HELD_IN_TROUBLE, OTHER };
+enum lock_list_group { ABANDONED, FREE_IN_TROUBLE, FREE, HELD_IN_TROUBLE, OTHER };
 
 /* Returns the group that decides whether and where a lock is listed. A free lock whose history
  * still has a holder is not listed, because the state may be older than the history after a
  * start. */
-static enum group group_of(const struct lock_facts *f)
+static enum lock_list_group group_of(const struct lock_facts *f)
 {
     if (f->is_held) {
         return f->is_moving || f->is_flapping || f->is_stuck || f->has_leftover || f->is_paused ||
@@ -219,11 +219,11 @@ static enum group group_of(const struct lock_facts *f)
 
 /* Selects up to LOCK_LIST_CHOSEN_MAX locks of the groups from `first` to `last`, ordered by group
  * and then by name. */
-static struct choice choose(const struct lock_scan *scan, enum group first, enum group last)
+static struct lock_selection choose(const struct lock_scan *scan, enum lock_list_group first, enum lock_list_group last)
 {
-    struct choice c = {0};
+    struct lock_selection c = {0};
 
-    for (enum group group = first; group <= last; group++) {
+    for (enum lock_list_group group = first; group <= last; group++) {
         for (uint32_t i = 0; i < scan->count; i++) {
             if (group_of(&scan->locks[i]) == group && c.all++ < LOCK_LIST_CHOSEN_MAX) {
                 c.locks[c.count++] = &scan->locks[i];
@@ -235,14 +235,14 @@ static struct choice choose(const struct lock_scan *scan, enum group first, enum
 
 /* ---- The lists ---- */
 
-struct listing {
+struct lock_page {
     struct cursor from;     /* the name to start at */
     uint32_t changes;       /* how many changes to show for each lock */
-    struct choice troubled; /* listed even if locks before them are left out */
+    struct lock_selection troubled; /* listed even if locks before them are left out */
     struct state_lock_queue next; /* output: the first lock that was left out; length 0: none */
 };
 
-static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listing *l)
+static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct lock_page *l)
 {
     const struct state *state = node_state(v->node);
     size_t end = j->out->size + LOCK_LIST_BYTES_MAX;
@@ -277,7 +277,7 @@ static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct listin
     return steps;
 }
 
-static void put_free_locks(struct jw *j, const struct lock_view *v, const struct choice *c,
+static void put_free_locks(struct jw *j, const struct lock_view *v, const struct lock_selection *c,
                            uint32_t changes)
 {
     jw_array(j, "free_locks");
@@ -299,7 +299,7 @@ static void put_hidden(struct jw *j)
 
 void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor from)
 {
-    struct listing l = {.from = from};
+    struct lock_page l = {.from = from};
 
     if (v->access == LOCK_LIST_NOTHING) {
         put_hidden(j);
@@ -313,7 +313,7 @@ void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor f
         struct lock_scan scan;
 
         lock_scan_all(v->node, v->now, v->now_ms, &scan);
-        const struct choice free_locks = choose(&scan, ABANDONED, FREE);
+        const struct lock_selection free_locks = choose(&scan, ABANDONED, FREE);
         put_free_locks(j, v, &free_locks, 0);
     }
     jw_u64(j, "now_ms", v->now_ms);
@@ -325,10 +325,10 @@ static uint32_t put_with_changes(struct jw *j, const struct lock_view *v)
     struct lock_scan scan;
 
     lock_scan_all(v->node, v->now, v->now_ms, &scan);
-    const struct choice free_locks = choose(&scan, ABANDONED, FREE);
+    const struct lock_selection free_locks = choose(&scan, ABANDONED, FREE);
     uint64_t held = state_lock_queue_count(node_state(v->node));
     uint64_t share = LOCK_LIST_CHANGES / (held + free_locks.count + 1);
-    struct listing l = {
+    struct lock_page l = {
         .changes = (uint32_t)min_u64(max_u64(share, LOCK_LIST_CHANGES_MIN), LOCK_LIST_CHANGES_MAX)};
 
     l.troubled = choose(&scan, HELD_IN_TROUBLE, HELD_IN_TROUBLE);

@@ -56,7 +56,7 @@ struct report_members {
     bool pending;     /* a later change is not committed yet */
     uint32_t count;
     struct report_member rows[RAFT_MEMBERS_MAX];
-    struct node_formers former;
+    struct node_former_list former;
     const struct application_table *applications; /* the table that the verdicts refer to */
 };
 
@@ -120,7 +120,7 @@ struct report_application { /* the state of all applications together */
 
 enum { REPORT_LIMITS_MAX = 4 };
 
-struct report_group { /* a control group of [api] lease_cgroup */
+struct report_cgroup { /* a control group of [api] lease_cgroup */
     const char *path;
     uint64_t leases;     /* the number of leases that end with the group */
     const char *trouble; /* why the setting has no effect; NULL if it works */
@@ -153,7 +153,7 @@ struct report_status {
         const char *name;
         uint64_t since_ms, age_ms;
     } maintenance;
-    struct report_group groups[REPORT_GROUPS_MAX];
+    struct report_cgroup groups[REPORT_GROUPS_MAX];
     uint32_t groups_count;
     struct report_limit {
         const char *name, *advice;
@@ -188,14 +188,14 @@ struct report_status {
     uint64_t rss_bytes, fds, uptime_ms;
 };
 
-struct report_asked { /* the parts of a requested change that its result repeats */
+struct report_change_request { /* the parts of a requested change that its result repeats */
     enum peer_change_kind kind;
     raft_id id;                      /* 0: none */
     raft_id replaces;                /* 0: none */
     char address[RAFT_ADDRESS_SIZE]; /* only for PEER_CHANGE_ADDRESS */
 };
 
-struct report_words {     /* texts for the result of a change. NULL or "": there is none */
+struct report_change_texts {     /* texts for the result of a change. NULL or "": there is none */
     const char *name;     /* of the member that is changed, or of the new leader */
     const char *old_name; /* of the member that is replaced, or of the previous leader */
     const char *role;     /* of the member that replaces it */
@@ -236,24 +236,24 @@ void report_history(struct buf *out, const struct leader_history *c, const struc
                     uint64_t now_ms);
 
 /* Appends the JSON answer of /v1/leader. */
-struct report_web { /* the additional fields of /v1/leader */
+struct report_http_leader { /* the additional fields of /v1/leader */
     struct uuid cluster;
     raft_id self;
     struct report_leader leader;
     const char *word; /* why no leader is known, as a word for programs; NULL: one is known */
     uint64_t etag;
 };
-void report_web(struct buf *out, const struct node_public *p, const struct report_web *w);
+void report_web(struct buf *out, const struct node_public *p, const struct report_http_leader *w);
 
 void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes,
                    bool is_unconfirmed);
 void report_bootstrap(struct buf *out, const struct uuid *cluster);
 /* Appends the JSON result of a finished membership change or handover. */
-void report_change(struct buf *out, const struct report_asked *asked,
-                   const struct peer_change_reply *done, const struct report_words *words);
+void report_change(struct buf *out, const struct report_change_request *asked,
+                   const struct peer_change_reply *done, const struct report_change_texts *words);
 /* Appends the JSON that reports the progress of an unfinished membership change or handover.
  * `warning` may be "". */
-void report_progress(struct buf *out, const struct report_asked *asked,
+void report_progress(struct buf *out, const struct report_change_request *asked,
                      const struct peer_change_reply *reply, const char *warning);
 
 #endif

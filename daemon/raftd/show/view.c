@@ -14,19 +14,19 @@
 #include "raftd/show/show.h"
 
 /* What a member reports about itself in its hello, or this node's own values. */
-struct words {
+struct member_info {
     const char *uri, *version;
     uint16_t protocol;
 };
 
-static struct words words_of(const struct server *s, raft_id id)
+static struct member_info words_of(const struct server *s, raft_id id)
 {
     if (id == s->config->node_id) {
-        return (struct words){s->config->uri, RAFTD_VERSION, PEER_PROTOCOL_MAX};
+        return (struct member_info){s->config->uri, RAFTD_VERSION, PEER_PROTOCOL_MAX};
     }
     const struct peer_hello *hello = node_peer_hello(s->node, id);
-    return hello ? (struct words){hello->uri, hello->version, peer_protocol(hello)}
-                 : (struct words){"", "", 0};
+    return hello ? (struct member_info){hello->uri, hello->version, peer_protocol(hello)}
+                 : (struct member_info){"", "", 0};
 }
 
 struct report_leader show_leader(const struct server *s, const struct node_public *p)
@@ -90,7 +90,7 @@ static void view_links(const struct mesh *mesh, struct report_member *out)
 static void view_member(const struct server *s, const struct raft_member *member,
                         const struct node_health *health, struct report_member *out)
 {
-    struct words words = words_of(s, member->id);
+    struct member_info words = words_of(s, member->id);
     bool is_self = member->id == s->config->node_id;
     static const struct uuid no_store;
     bool invited = membership_is_invitation(&member->store);
@@ -347,7 +347,7 @@ static void view_groups(const struct server *s, struct report_status *out)
         const char *path = list->items[out->groups_count];
 
         out->groups[out->groups_count] =
-            (struct report_group){.path = path,
+            (struct report_cgroup){.path = path,
                                   .leases = owners_leases(s->owners, path),
                                   .trouble = server_groups_trouble(s->config, s->owners, path)};
     }

@@ -108,13 +108,13 @@ static const char *no_leader_word(const struct server *s, const struct node_publ
 /* Returns a hash of the part of /v1/leader that is equal on all members that follow the same
  * leader. Members without a leader may be in different terms, so the term is included only as the
  * fencing token. */
-static uint32_t leader_hash(const struct node_public *p, const struct report_web *web)
+static uint32_t leader_hash(const struct node_public *p, const struct report_http_leader *web)
 {
     const struct node_public shared = {.leader = p->leader, .fence = p->fence};
     struct buf text = BUF_INIT;
 
     report_web(&text, &shared,
-               &(struct report_web){.cluster = web->cluster, .leader = web->leader});
+               &(struct report_http_leader){.cluster = web->cluster, .leader = web->leader});
     const uint64_t hash = hash64(0, text.data, text.size);
     buf_done(&text);
     return (uint32_t)hash;
@@ -124,7 +124,7 @@ static uint32_t leader_hash(const struct node_public *p, const struct report_web
  * change all the time. The member's own state is included without hashing, so that no collision can
  * hide the end of its leadership. */
 static uint64_t etag_of(const struct server *s, const struct node_public *p,
-                        const struct report_web *web)
+                        const struct report_http_leader *web)
 {
     static_assert(NODE_REMOVED < 16, "the state has four bits");
     const bool lacks_quorum = web->word == no_quorum;
@@ -136,13 +136,13 @@ static uint64_t etag_of(const struct server *s, const struct node_public *p,
     return monitor_etag(leader_hash(p, web), (uint16_t)s->config->node_id, (uint16_t)own_state);
 }
 
-static void read_leader_state(const struct server *s, struct node_public *p, struct report_web *web)
+static void read_leader_state(const struct server *s, struct node_public *p, struct report_http_leader *web)
 {
     struct raft_view view;
 
     node_public_get(s->node, s->now, p);
     raft_view_get(node_raft(s->node), &view);
-    *web = (struct report_web){
+    *web = (struct report_http_leader){
         .cluster = view.cluster, .self = s->config->node_id, .word = no_leader_word(s, p)};
     web->leader = show_leader(s, p);
     web->etag = etag_of(s, p, web);
@@ -152,7 +152,7 @@ static void state(void *server, struct monitor_state *out)
 {
     const struct server *s = server;
     struct node_public p;
-    struct report_web web;
+    struct report_http_leader web;
     const char *why[CHECKS];
 
     read_leader_state(s, &p, &web);
@@ -167,7 +167,7 @@ static void state(void *server, struct monitor_state *out)
 static void put_leader(void *server, struct buf *out)
 {
     struct node_public p;
-    struct report_web web;
+    struct report_http_leader web;
 
     read_leader_state(server, &p, &web);
     show_record_claim(server, &p);

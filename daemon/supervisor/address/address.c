@@ -27,7 +27,7 @@ enum {
  * does. Until the address is added, the interface may be replaced by one of the same name. */
 static const char *why_down(struct address *a)
 {
-    struct link link = {0};
+    struct net_interface link = {0};
     int code = netlink_link(*a->put_on, a->link.name, &link);
     const char *state = link.is_up ? "has no carrier" : "is down";
 
@@ -47,7 +47,7 @@ static const char *why_down(struct address *a)
 static int find(struct address *a, struct ctl_error *e)
 {
     struct cidr whole = a->cidr;
-    struct link link;
+    struct net_interface link;
     const int code = host_find(a->interface, &whole, &link, e);
 
     if (code == 0) {
@@ -342,7 +342,7 @@ static void stop(struct resource *r, struct resource_context *c)
 
 static int parse(struct address *a, const char *text, struct ctl_error *e)
 {
-    struct spelling s;
+    struct address_option s;
 
     if (spelling_read(text, &s, e)) {
         return e->code;

@@ -16,14 +16,14 @@ struct address {
     bool is_borrowed; /* only with --dry-run: see host_has_borrowed() */
     struct cidr cidr;
     char label[IFNAMSIZ]; /* "" if there is no label */
-    struct source source;
-    struct link link;
+    struct source_selection source;
+    struct net_interface link;
     const char *interface; /* the interface's name; NULL if it is found by the subnet */
-    struct lifetime lifetime;
+    struct address_lifetime lifetime;
     struct filter filter;           /* only with a short TTL; otherwise its handle is 0 */
     const struct address *previous; /* the lock's previous address; NULL for the first */
     int announcer;
-    struct hearing hearing;
+    struct probe_round probe_round;
     /* The index of the interface that may have the address, or 0. The guardians share this
      * memory. */
     volatile uint32_t *put_on;

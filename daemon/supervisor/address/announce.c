@@ -29,7 +29,7 @@ int announce_open(const struct cidr *c)
 
 /* Broadcasts a gratuitous ARP request and then a reply, because a switch that answers from its
  * table does not forward a request. Returns 0, or -errno. */
-static int send_arp(int fd, const struct cidr *c, const struct link *link, uint64_t by)
+static int send_arp(int fd, const struct cidr *c, const struct net_interface *link, uint64_t by)
 {
     struct ether_arp arp = probe_arp(c, link);
     struct sockaddr_ll all = {.sll_family = AF_PACKET,
@@ -51,7 +51,7 @@ static int send_arp(int fd, const struct cidr *c, const struct link *link, uint6
 /* Sends an unsolicited IPv6 neighbor advertisement. Its source is the address itself, because the
  * link-local one is unusable for a second after the interface comes up. The kernel fills in the
  * checksum. */
-static int send_advertisement(int fd, const struct cidr *c, const struct link *link, bool is_router,
+static int send_advertisement(int fd, const struct cidr *c, const struct net_interface *link, bool is_router,
                               uint64_t by)
 {
     struct {
@@ -87,7 +87,7 @@ static int send_advertisement(int fd, const struct cidr *c, const struct link *l
     return timely_send(fd, &message, by);
 }
 
-int announce(int fd, const struct cidr *c, const struct link *link, bool is_router, uint64_t by)
+int announce(int fd, const struct cidr *c, const struct net_interface *link, bool is_router, uint64_t by)
 {
     if (!link->has_neighbours) {
         return 0;

@@ -189,7 +189,7 @@ enum action { CHECK, ATTACH, REPLACE };
  * A qdisc of the kind `ingress` would take the egress filter, too, but for the wrong direction, and
  * may have appeared since the interfaces were listed. An ingress filter is always replaced: it may
  * be needed only after the first put, so an existing one may be from an earlier process. */
-static int attach(const struct filter *f, const struct sender *to, enum direction d,
+static int attach(const struct filter *f, const struct sending_interface *to, enum direction d,
                   enum action how)
 {
     const struct filter_place at = {to->index, d, f->handle};
@@ -211,7 +211,7 @@ static int attach(const struct filter *f, const struct sender *to, enum directio
 
 /* Returns true if the interface must have the egress filter, because it has the address or is in
  * its subnet. There, even an ARP request of this host would mislead the clients. */
-static bool needs_egress(const struct filter *f, const struct sender *to, uint32_t own)
+static bool needs_egress(const struct filter *f, const struct sending_interface *to, uint32_t own)
 {
     struct address_scan s = {0};
 
@@ -221,21 +221,21 @@ static bool needs_egress(const struct filter *f, const struct sender *to, uint32
 
 /* Returns true if the interface needs the filter. For a link-local address only its own interface
  * does, because Linux answers for it only there. */
-static bool concerns(const struct filter *f, const struct sender *to, uint32_t own)
+static bool concerns(const struct filter *f, const struct sending_interface *to, uint32_t own)
 {
     return to->index == own || !cidr_is_link_local(&f->address);
 }
 
 static int cover(const struct filter *f, uint32_t own, enum action how, struct ctl_error *e)
 {
-    struct links all = {.own = own};
-    struct link link = {0};
+    struct interface_list all = {.own = own};
+    struct net_interface link = {0};
     bool has_gap = false;
     int code = netlink_links(&all);
 
     for (enum direction d = EGRESS; d <= (has_gap ? INGRESS : EGRESS); d++) {
         for (uint32_t i = 0; code == 0 && i < all.count; i++) {
-            const struct sender *to = &all.items[i];
+            const struct sending_interface *to = &all.items[i];
 
             code = concerns(f, to, own) && (d == EGRESS || to->is_up) ? attach(f, to, d, how) : 0;
             if (code == -EINVAL && d == EGRESS && !needs_egress(f, to, own)) {
@@ -282,7 +282,7 @@ int filter_try(const struct filter *f, uint32_t own, struct ctl_error *e)
 
 void filter_remove(const struct filter *f, uint32_t own)
 {
-    struct links all = {.own = own};
+    struct interface_list all = {.own = own};
 
     (void)netlink_links(&all);
     for (uint32_t i = 0; i < all.count; i++) {

@@ -14,7 +14,7 @@
 #include "supervisor/rules/lifetime.h"
 #include "supervisor/rules/supervisor.h"
 
-bool host_ipv6_has(const struct link *link, const char *name)
+bool host_ipv6_has(const struct net_interface *link, const char *name)
 {
     char path[128], first = '0';
 
@@ -54,7 +54,7 @@ static int refuse_socket(int code, struct ctl_error *e)
     return host_refuse(code, e);
 }
 
-static int find_link(const struct cidr *c, const char *interface, struct link *link,
+static int find_link(const struct cidr *c, const char *interface, struct net_interface *link,
                      struct address_scan *s, struct ctl_error *e)
 {
     int code = interface ? netlink_link(0, interface, link) : 0;
@@ -87,10 +87,10 @@ static int refuse_address(const struct cidr *c, struct ctl_error *e)
         cidr_text(c).text, c->prefix);
 }
 
-int host_find(const char *interface, struct cidr *c, struct link *link, struct ctl_error *e)
+int host_find(const char *interface, struct cidr *c, struct net_interface *link, struct ctl_error *e)
 {
     struct address_scan s = {0};
-    struct link other = {0};
+    struct net_interface other = {0};
     const struct cidr given = c->prefix ? *c : cidr_alone(c);
 
     if (!cidr_is_for_host(&given)) {
@@ -122,7 +122,7 @@ int host_find(const char *interface, struct cidr *c, struct link *link, struct c
     return 0;
 }
 
-bool host_has_borrowed(const char *interface, const struct cidr *c, struct link *link)
+bool host_has_borrowed(const char *interface, const struct cidr *c, struct net_interface *link)
 {
     static struct ctl_error ignored; /* too large for the stack */
     struct address_scan s = {0};

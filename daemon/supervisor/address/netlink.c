@@ -96,9 +96,9 @@ static int take_link(const struct nlmsghdr *m, void *arg)
     const char *name = attribute(m, sizeof *info, IFLA_IFNAME, 1);
     const void *mac = attribute(m, sizeof *info, IFLA_ADDRESS, ETH_ALEN);
     const void *changes = attribute(m, sizeof *info, IFLA_CARRIER_CHANGES, sizeof(uint32_t));
-    struct link *out = arg;
+    struct net_interface *out = arg;
 
-    *out = (struct link){.index = (uint32_t)info->ifi_index,
+    *out = (struct net_interface){.index = (uint32_t)info->ifi_index,
                          .is_up = info->ifi_flags & IFF_UP,
                          .has_carrier = info->ifi_flags & IFF_RUNNING};
     (void)snprintf(out->name, sizeof out->name, "%s", name ? name : "");
@@ -112,7 +112,7 @@ static int take_link(const struct nlmsghdr *m, void *arg)
     return MNL_CB_OK;
 }
 
-int netlink_link(uint32_t index, const char *name, struct link *out)
+int netlink_link(uint32_t index, const char *name, struct net_interface *out)
 {
     struct request r = {.take = take_link, .arg = out};
     struct ifinfomsg *info = begin(&r, RTM_GETLINK, 0, sizeof *info);
@@ -131,13 +131,13 @@ int netlink_link(uint32_t index, const char *name, struct link *out)
 static int take_sender(const struct nlmsghdr *m, void *arg)
 {
     const struct ifinfomsg *info = mnl_nlmsg_get_payload(m);
-    struct links *all = arg;
+    struct interface_list *all = arg;
 
     if ((uint32_t)info->ifi_index == all->own ||
         (!(info->ifi_flags & IFF_LOOPBACK) && !attribute(m, sizeof *info, IFLA_MASTER, 1))) {
         all->items = mem_grow(all->items, all->count, &all->capacity, sizeof *all->items);
         all->items[all->count++] =
-            (struct sender){.index = (uint32_t)info->ifi_index, .is_up = info->ifi_flags & IFF_UP};
+            (struct sending_interface){.index = (uint32_t)info->ifi_index, .is_up = info->ifi_flags & IFF_UP};
     }
     return MNL_CB_OK;
 }
@@ -152,7 +152,7 @@ static bool is_of_kind(const struct nlmsghdr *m, const char *wanted)
 static int take_qdisc(const struct nlmsghdr *m, void *arg)
 {
     const struct tcmsg *tc = mnl_nlmsg_get_payload(m);
-    const struct links *all = arg;
+    const struct interface_list *all = arg;
 
     for (uint32_t i = is_of_kind(m, "ingress") ? all->count : 0; i-- > 0;) {
         all->items[i].has_ingress |= all->items[i].index == (uint32_t)tc->tcm_ifindex;
@@ -170,7 +170,7 @@ static int ask_for_list(struct request *r)
     return code;
 }
 
-int netlink_links(struct links *out)
+int netlink_links(struct interface_list *out)
 {
     struct request links = {.take = take_sender, .arg = out};
     struct request qdiscs = {.take = take_qdisc, .arg = out};
@@ -270,7 +270,7 @@ void netlink_remove_filter(struct filter_place at)
 
 /* ---- The addresses of the host ---- */
 
-struct search {
+struct address_search {
     const struct cidr *wanted;
     uint32_t index;
     struct address_scan *out;
@@ -299,7 +299,7 @@ static unsigned nearness(const struct cidr *own, const struct cidr *wanted)
  * because IFA_ADDRESS may then be the other end of a tunnel. */
 static int take_address(const struct nlmsghdr *m, void *arg)
 {
-    const struct search *s = arg;
+    const struct address_search *s = arg;
     const struct ifaddrmsg *info = mnl_nlmsg_get_payload(m);
     struct cidr c = {.family = info->ifa_family, .prefix = info->ifa_prefixlen};
     const struct ifa_cacheinfo *times = attribute(m, sizeof *info, IFA_CACHEINFO, sizeof *times);
@@ -332,7 +332,7 @@ static int take_address(const struct nlmsghdr *m, void *arg)
 
 int netlink_scan_addresses(const struct cidr *c, uint32_t index, struct address_scan *out)
 {
-    struct search search = {c, index, out};
+    struct address_search search = {c, index, out};
     struct request r = {.take = take_address, .arg = &search};
     struct ifaddrmsg *info = begin(&r, RTM_GETADDR, NLM_F_DUMP, sizeof *info);
     int code = -EINTR;

@@ -12,7 +12,7 @@
 
 #include "supervisor/address/cidr.h"
 
-struct link {
+struct net_interface {
     uint32_t index;
     char name[IFNAMSIZ];
     bool is_up, has_carrier;
@@ -23,22 +23,22 @@ struct link {
 
 /* Reads the state of an interface, which is found by `index`, or by `name` if the index is 0.
  * Returns 0, or -errno: -ENODEV if there is no such interface. */
-int netlink_link(uint32_t index, const char *name, struct link *out);
+int netlink_link(uint32_t index, const char *name, struct net_interface *out);
 
 struct
-    sender { /* an interface through which this host sends: not lo, and no port of a bridge or bond */
+    sending_interface { /* an interface through which this host sends: not lo, and no port of a bridge or bond */
     uint32_t index;
     bool is_up;
     bool has_ingress; /* an `ingress` qdisc leaves no place for egress filters */
 };
 
-struct links {
+struct interface_list {
     uint32_t own;         /* the index of an interface that is listed in any case */
-    struct sender *items; /* the caller frees these, also after an error. There may be duplicates */
+    struct sending_interface *items; /* the caller frees these, also after an error. There may be duplicates */
     uint32_t count, capacity;
 };
 
-int netlink_links(struct links *out);
+int netlink_links(struct interface_list *out);
 
 enum direction { EGRESS, INGRESS };
 

@@ -19,7 +19,7 @@ struct mac_text {
 
 static struct mac_text speaker_of(const struct address *a)
 {
-    const uint8_t *m = a->hearing.speaker.bytes;
+    const uint8_t *m = a->probe_round.speaker.bytes;
     struct mac_text out;
 
     (void)snprintf(out.text, sizeof out.text, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2],
@@ -54,7 +54,7 @@ static void record_reply(void *addresses, const struct probe_answer *answer)
 
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         if (a->link.index == answer->index && cidr_is_same(&a->cidr, &answer->address)) {
-            probe_round_add_reply(&a->hearing, answer->reply, answer->from);
+            probe_round_add_reply(&a->probe_round, answer->reply, answer->from);
         }
     }
 }
@@ -63,7 +63,7 @@ static void forget_answers(struct addresses *all)
 {
     probe_take(all->prober, record_reply, all);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
-        a->hearing = (struct hearing){0};
+        a->probe_round = (struct probe_round){0};
     }
 }
 
@@ -78,28 +78,28 @@ static void begin_round(struct addresses *all)
     }
     probe_listen(all->prober, index);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
-        a->hearing.pings &= !a->lifetime.put_at;
+        a->probe_round.pings &= !a->lifetime.put_at;
         if (a->link.has_neighbours) {
-            probe_send(all->prober, &a->cidr, &a->link, &a->hearing);
+            probe_send(all->prober, &a->cidr, &a->link, &a->probe_round);
         }
     }
 }
 
-struct finding {
-    enum heard heard;              /* the worst of all addresses */
+struct probe_finding {
+    enum probe_round_result heard;              /* the worst of all addresses */
     const struct address *address; /* NULL with HEARD_NO_HOST */
 };
 
-static struct finding end_round(struct addresses *all)
+static struct probe_finding end_round(struct addresses *all)
 {
-    struct finding worst = {HEARD_NO_HOST, NULL};
+    struct probe_finding worst = {HEARD_NO_HOST, NULL};
 
     probe_take(all->prober, record_reply, all);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
-        a->hearing.has_own &= !a->lifetime.put_at;
-        const enum heard heard = hearing_end_round(&a->hearing);
+        a->probe_round.has_own &= !a->lifetime.put_at;
+        const enum probe_round_result heard = hearing_end_round(&a->probe_round);
 
-        worst = heard > worst.heard ? (struct finding){heard, a} : worst;
+        worst = heard > worst.heard ? (struct probe_finding){heard, a} : worst;
     }
     return worst;
 }
@@ -157,7 +157,7 @@ static void start(struct resource *r, struct resource_context *c)
 static void vet(struct addresses *all, const struct resource_context *c)
 {
     struct resource *r = &all->probe;
-    const struct finding found = end_round(all);
+    const struct probe_finding found = end_round(all);
     const struct address *a = found.address;
     const enum vacancy_step step = vacancy_step(&all->vacancy, a != NULL, mono_now_ms());
 
@@ -185,7 +185,7 @@ static void vet(struct addresses *all, const struct resource_context *c)
  * are discarded, because they may be from the previous holder. */
 static void watch(struct addresses *all, uint64_t now)
 {
-    struct finding found = {HEARD_NO_HOST, NULL};
+    struct probe_finding found = {HEARD_NO_HOST, NULL};
 
     if (all->probe_at && now >= all->probe_at) {
         found = end_round(all);

@@ -126,7 +126,7 @@ void probe_listen(int fd, uint32_t index)
 
 /* ---- Probes ---- */
 
-struct ether_arp probe_arp(const struct cidr *c, const struct link *link)
+struct ether_arp probe_arp(const struct cidr *c, const struct net_interface *link)
 {
     struct ether_arp arp = {.ea_hdr = {.ar_hrd = htons(ARPHRD_ETHER),
                                        .ar_pro = htons(ETH_P_IP),
@@ -139,7 +139,7 @@ struct ether_arp probe_arp(const struct cidr *c, const struct link *link)
     return arp;
 }
 
-struct frame {
+struct probe_frame {
     union packet packet;
     size_t size;
     uint16_t protocol;
@@ -163,7 +163,7 @@ static uint16_t checksum(const void *data, size_t size, uint32_t sum)
 
 /* Completes the header and the checksum of an ICMPv6 packet whose addresses and body are set. The
  * checksum also covers length and protocol. */
-static void finish_ipv6(struct frame *f, uint16_t body_size)
+static void finish_ipv6(struct probe_frame *f, uint16_t body_size)
 {
     struct ip6_hdr *ip = &f->packet.ping6.ip;
     const size_t from = AT(ping6.ip.ip6_src);
@@ -179,12 +179,12 @@ static void finish_ipv6(struct frame *f, uint16_t body_size)
 
 /* Returns the probe for an address: an ARP request, or an IPv6 neighbor solicitation. The latter
  * goes to the multicast group of all addresses with the same last three bytes. */
-static struct frame probe_of(const struct cidr *c, const struct link *link)
+static struct probe_frame probe_of(const struct cidr *c, const struct net_interface *link)
 {
     if (c->family == AF_INET) {
-        return (struct frame){{probe_arp(c, link)}, sizeof(struct ether_arp), ETH_P_ARP, broadcast};
+        return (struct probe_frame){{probe_arp(c, link)}, sizeof(struct ether_arp), ETH_P_ARP, broadcast};
     }
-    struct frame f = {.packet.advert.head.ip.ip6_dst.s6_addr = {0xff, 0x02, [11] = 1, 0xff},
+    struct probe_frame f = {.packet.advert.head.ip.ip6_dst.s6_addr = {0xff, 0x02, [11] = 1, 0xff},
                       .all = {{0x33, 0x33}}};
     struct solicitation *s = &f.packet.advert.head;
 
@@ -198,9 +198,9 @@ static struct frame probe_of(const struct cidr *c, const struct link *link)
 }
 
 /* Returns a ping from `own` to the address `c`. Its hop limit is 1, so no router forwards it. */
-static struct frame ping_of(const struct cidr *c, const struct cidr *own)
+static struct probe_frame ping_of(const struct cidr *c, const struct cidr *own)
 {
-    struct frame f;
+    struct probe_frame f;
     union packet *p = &f.packet;
 
     memset(&f, 0, sizeof f);
@@ -230,7 +230,7 @@ static struct frame ping_of(const struct cidr *c, const struct cidr *own)
     return f;
 }
 
-static void send_to(int fd, const struct frame *f, const struct link *link, const uint8_t *mac)
+static void send_to(int fd, const struct probe_frame *f, const struct net_interface *link, const uint8_t *mac)
 {
     struct sockaddr_ll to = {.sll_family = AF_PACKET,
                              .sll_protocol = htons(f->protocol),
@@ -243,9 +243,9 @@ static void send_to(int fd, const struct frame *f, const struct link *link, cons
 
 /* Sends one round of probes: a broadcast, and the unicast probes and pings that `h` asks for. A
  * decoy goes to this host's own MAC, so a switch forwards it to no port. */
-void probe_send(int fd, const struct cidr *c, const struct link *link, const struct hearing *h)
+void probe_send(int fd, const struct cidr *c, const struct net_interface *link, const struct probe_round *h)
 {
-    struct frame f = probe_of(c, link);
+    struct probe_frame f = probe_of(c, link);
     struct address_scan s = {0};
 
     send_to(fd, &f, link, f.all.bytes);

@@ -21,7 +21,7 @@ struct probe_answer {
 
 /* Returns an ARP probe for an IPv4 address. An announcement is the same packet with the address as
  * its sender. */
-struct ether_arp probe_arp(const struct cidr *c, const struct link *link);
+struct ether_arp probe_arp(const struct cidr *c, const struct net_interface *link);
 
 int probe_open(void); /* returns a socket that receives nothing yet, or -errno */
 /* Makes the socket receive only the packets about these addresses. Returns 0, or -errno. */
@@ -31,7 +31,7 @@ int probe_select(int fd, const struct cidr *addresses, uint32_t count);
 void probe_listen(int fd, uint32_t index);
 /* Sends one round of probes for the address. Errors are ignored, because a probe that cannot be
  * sent is like one that is lost. */
-void probe_send(int fd, const struct cidr *c, const struct link *link, const struct hearing *h);
+void probe_send(int fd, const struct cidr *c, const struct net_interface *link, const struct probe_round *h);
 /* Passes each received reply to the callback, without blocking. */
 void probe_take(int fd, void (*take)(void *arg, const struct probe_answer *answer), void *arg);
 

@@ -5,7 +5,7 @@
 
 /* Returns the virtual IP with the prefix length that it has to be added with. If the host's
  * addresses cannot be listed, the previous choice stays. */
-const struct cidr *source_choose(struct source *s, const struct cidr *c, uint32_t index)
+const struct cidr *source_choose(struct source_selection *s, const struct cidr *c, uint32_t index)
 {
     struct address_scan found = {0};
 
@@ -23,7 +23,7 @@ const struct cidr *source_choose(struct source *s, const struct cidr *c, uint32_
     return &s->form;
 }
 
-int source_settle(const struct source *s, const struct cidr *c, uint32_t index)
+int source_settle(const struct source_selection *s, const struct cidr *c, uint32_t index)
 {
     const struct cidr alone = cidr_alone(c);
 
@@ -37,7 +37,7 @@ int source_settle(const struct source *s, const struct cidr *c, uint32_t index)
 /* Adds, changes or removes the route that a virtual IP needs as /32. While the host has no address
  * of its own, the route lets it answer clients. It is at least as wide as the lost subnet, whose
  * route then wins as soon as it is back. */
-int source_route(struct source *s, const struct cidr *c, uint32_t index)
+int source_route(struct source_selection *s, const struct cidr *c, uint32_t index)
 {
     struct cidr wanted = *c, old = *c;
 

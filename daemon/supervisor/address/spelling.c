@@ -16,7 +16,7 @@ static bool take_name(char name[IFNAMSIZ], const char *text, size_t size)
     return true;
 }
 
-static bool read_address(const char *word, struct spelling *out)
+static bool read_address(const char *word, struct address_option *out)
 {
     const char *percent = strchrnul(word, '%'), *rest = strchrnul(percent, '/');
     char plain[2 * INET6_ADDRSTRLEN];
@@ -26,7 +26,7 @@ static bool read_address(const char *word, struct spelling *out)
            (!*percent || take_name(out->interface, percent + 1, (size_t)(rest - percent - 1)));
 }
 
-static int read_names(const char *text, char **rest, struct spelling *out, struct ctl_error *e)
+static int read_names(const char *text, char **rest, struct address_option *out, struct ctl_error *e)
 {
     for (const char *key; (key = strtok_r(NULL, BLANKS, rest));) {
         const char *name = strtok_r(NULL, BLANKS, rest);
@@ -48,13 +48,13 @@ static int read_names(const char *text, char **rest, struct spelling *out, struc
     return 0;
 }
 
-int spelling_read(const char *text, struct spelling *out, struct ctl_error *e)
+int spelling_read(const char *text, struct address_option *out, struct ctl_error *e)
 {
     char words[256], *rest;
     const bool fits = snprintf(words, sizeof words, "%s", text) < (int)sizeof words;
     const char *first = strtok_r(words, BLANKS, &rest);
 
-    *out = (struct spelling){0};
+    *out = (struct address_option){0};
     if (!fits || !first || !read_address(first, out)) {
         return ctl_fail(e, -RD_EINVALID,
                         "--address: '%s' is not an IP address, as in 10.0.0.100/24, fd00::100/64 "

@@ -8,12 +8,12 @@
 #include "client/error.h"
 #include "supervisor/address/netlink.h"
 
-struct spelling {
+struct address_option {
     struct cidr cidr;
     char interface[IFNAMSIZ], label[IFNAMSIZ]; /* "" if not given */
 };
 
 /* Parses the value of --address into `out`. Returns 0, or an error. */
-int spelling_read(const char *text, struct spelling *out, struct ctl_error *e);
+int spelling_read(const char *text, struct address_option *out, struct ctl_error *e);
 
 #endif

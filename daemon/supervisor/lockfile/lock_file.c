@@ -92,7 +92,7 @@ static int check_path(const char *path, struct ctl_error *e)
 
 /* ---- Values ---- */
 
-struct reading {
+struct lock_file_parser {
     enum option_id ids[OPT_COUNT]; /* the option of each key */
     struct invocation *inv;
     /* values that the command line overrides, which are only checked */
@@ -171,7 +171,7 @@ static int take_list(struct invocation *inv, enum option_id id, char *list, uint
 
 static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t line)
 {
-    struct reading *r = arg;
+    struct lock_file_parser *r = arg;
     const enum option_id id = r->ids[key];
     struct invocation *inv = r->inv->text[id] && !r->inv->line[id] ? &r->overridden : r->inv;
     const unsigned how = id == OPT_VALUE                       ? TYPED_TEXT | TYPED_SECRET
@@ -210,7 +210,7 @@ static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t
 
 static int read_keys(const char *path, struct invocation *inv, struct ctl_error *e)
 {
-    struct reading r = {.ids = {OPT_SOCKET}, .inv = inv};
+    struct lock_file_parser r = {.ids = {OPT_SOCKET}, .inv = inv};
     const char *names[OPT_COUNT] = {ctl_options[OPT_SOCKET].name};
     struct buf errors = BUF_INIT;
     uint32_t count = 1;

@@ -17,13 +17,13 @@
 
 enum { SCRIPT_SIZE = 65536, FINDING_SIZE = 768, SEARCH_MS = 5000 };
 
-struct finding { /* the first mistake that was found */
+struct lint_finding { /* the first mistake that was found */
     enum option_id key;
     char text[FINDING_SIZE]; /* "" if there is none */
 };
 
-struct subject {
-    struct finding *finding;
+struct lint_context {
+    struct lint_finding *finding;
     enum option_id key;
     const char *own_line; /* raftctl's command line */
 };
@@ -136,7 +136,7 @@ static bool exits_with_failure(const struct script_step *s)
 }
 
 /* The state of following one process through a pipeline that begins with ps. */
-struct sieve {
+struct ps_pipeline {
     bool is_listed;
     bool is_chosen; /* a grep without -v has selected the process */
 };
@@ -148,7 +148,7 @@ static uint32_t after_grep(const struct script_step *s)
 
 /* Follows the process with the command line `line` through the next command of a ps pipeline.
  * Returns true if the pipeline ends here, and has selected that process. */
-static bool sift(struct sieve *v, const struct script_step *s, const char *line)
+static bool sift(struct ps_pipeline *v, const struct script_step *s, const char *line)
 {
     const uint32_t grep = after_grep(s);
 
@@ -173,10 +173,10 @@ static void put_words(const struct script_step *s, struct buf *line)
     }
 }
 
-static void report(const struct subject *x, const char *place, const char *fault, const char *found,
+static void report(const struct lint_context *x, const char *place, const char *fault, const char *found,
                    const char *advice)
 {
-    struct finding *f = x->finding;
+    struct lint_finding *f = x->finding;
 
     if (!f->text[0]) {
         f->key = x->key;
@@ -190,11 +190,11 @@ static void report(const struct subject *x, const char *place, const char *fault
  * keepalived. A script that counts the lines has usually allowed for grep's own line. A script with
  * `case`, such as an init script, is accepted, because it is unknown which of its parts is the
  * check. */
-static void examine(const struct subject *x, const char *text, const char *place)
+static void examine(const struct lint_context *x, const char *text, const char *place)
 {
     static const char better[] = "Use pidof or pgrep -x, or send the service a request";
     static struct script_step s; /* too large for the stack */
-    struct sieve own = {0}, of_grep = {0};
+    struct ps_pipeline own = {0}, of_grep = {0};
     struct buf grep_line = BUF_INIT;
     bool finds = false, finds_grep = false, stops = false, has_modes = false;
 
@@ -227,7 +227,7 @@ static void examine(const struct subject *x, const char *text, const char *place
 
 /* Reports a check that runs in the background. The shell does not wait for such a command, and
  * reports success for it. */
-static void examine_background(const struct subject *x, const char *line)
+static void examine_background(const struct lint_context *x, const char *line)
 {
     struct script_word w = {.end = line};
     bool may_exit = false, ends_in_background = false, redirects_both = false;
@@ -272,7 +272,7 @@ static bool has_shell(const struct script_step *s)
 /* Lints the file at an absolute path if it is a script. Only a file that can run is opened, because
  * a data file may be on the service's disk, where a read can hang and keeps the mount busy. A file
  * with a zero byte is no script. */
-static void examine_file(const struct subject *x, const char *path, bool is_for_shell)
+static void examine_file(const struct lint_context *x, const char *path, bool is_for_shell)
 {
     static char text[SCRIPT_SIZE];
     struct stat file;
@@ -315,12 +315,12 @@ static void search(void *invocation)
     static const enum option_id scripts[] = {OPT_CHECK, OPT_READY};
     static struct script_step s; /* too large for the stack */
     const struct invocation *inv = *(const struct invocation **)invocation;
-    struct finding finding = {0};
+    struct lint_finding finding = {0};
     struct buf line = BUF_INIT;
 
     put_own_line(inv, &line);
     for (size_t i = 0; i < sizeof scripts / sizeof scripts[0]; i++) {
-        const struct subject x = {&finding, scripts[i], buf_str(&line)};
+        const struct lint_context x = {&finding, scripts[i], buf_str(&line)};
         const char *text = inv->set[scripts[i]] ? inv->text[scripts[i]] : "";
 
         examine_background(&x, text);
@@ -338,7 +338,7 @@ static void search(void *invocation)
 
 int script_lint_checks(const struct invocation *inv, const char *override, struct ctl_error *e)
 {
-    struct finding finding = {0};
+    struct lint_finding finding = {0};
     struct subprocess finder;
 
     if ((inv->set[OPT_CHECK] || inv->set[OPT_READY]) &&

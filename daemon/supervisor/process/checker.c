@@ -27,7 +27,7 @@ enum {
     RETELL_MS_MAX = 300000,
 };
 
-struct outcome {
+struct check_result {
     int status; /* the exit status; -1 if the check did not exit by itself */
     char why[LINE_SIZE + 128];
     struct cause cause;
@@ -41,7 +41,7 @@ struct checker {
     bool has_message; /* raftctl has sent a pid since the last check began: see enum checker_mode */
     uint64_t move_began;     /* as in a report */
     bool has_printed_failure;               /* a line on stderr says that the check does not pass */
-    struct outcome reported; /* the last result that a standby's checker has reported */
+    struct check_result reported; /* the last result that a standby's checker has reported */
     struct retry retell;     /* when a different reason may be reported next */
     struct family family;
     struct runner shell;
@@ -137,7 +137,7 @@ static struct cause cause_of(const struct runner *shell)
 
 /* Runs the check once, and stores its result in `out`. Returns false if raftctl has cancelled the
  * checks meanwhile. */
-static bool run_check(struct checker *c, struct outcome *out)
+static bool run_check(struct checker *c, struct check_result *out)
 {
     const mono_ms now = mono_now_ms();
     const struct runner_task task = {.argv = (const char *[]){"/bin/sh", "-c", c->line, NULL},
@@ -167,12 +167,12 @@ static void report(const struct checker_report *r)
     (void)send(SUBPROCESS_SOCKET, r, sizeof *r, MSG_NOSIGNAL);
 }
 
-static bool cannot_run(const struct outcome *o)
+static bool cannot_run(const struct check_result *o)
 {
     return o->status == SPAWN_NOT_FOUND || o->status == SPAWN_NOT_RUNNABLE;
 }
 
-static void fail(const struct checker *c, const struct outcome *o)
+static void fail(const struct checker *c, const struct check_result *o)
 {
     struct checker_report r = {.news = CHECKER_FAILED,
                                .began = c->plan.last_at,
@@ -193,7 +193,7 @@ static void fail(const struct checker *c, const struct outcome *o)
     report(&r);
 }
 
-static void print_progress(struct checker *c, enum check_plan_status status, const struct outcome *o)
+static void print_progress(struct checker *c, enum check_plan_status status, const struct check_result *o)
 {
     const struct checker_task *t = &c->task;
     bool is_first = status == CHECK_EXCUSED && !c->has_printed_failure;
@@ -233,7 +233,7 @@ static bool wait_for_next(struct checker *c)
     return goes_on;
 }
 
-static void report_result(const struct checker *c, const struct outcome *o, bool is_first)
+static void report_result(const struct checker *c, const struct check_result *o, bool is_first)
 {
     struct checker_report r = {.news = o->status ? CHECKER_AILS : CHECKER_PASSED,
                                .began = c->plan.last_at,
@@ -259,7 +259,7 @@ static void go_on_after_failure(struct checker *c)
  * new start period only if the check has passed since the previous start. */
 static void check_holder(struct checker *c)
 {
-    struct outcome o;
+    struct check_result o;
 
     while (wait_for_next(c) && run_check(c, &o)) {
         if (c->has_message && c->plan.has_passed) {
@@ -284,7 +284,7 @@ static void check_holder(struct checker *c)
 
 /* Runs a standby's check once, with RAFTD_PLANNED_MOVE set if a planned move waits for it. Returns
  * false if raftctl has cancelled the checks. */
-static bool run_standby_check(struct checker *c, struct outcome *out)
+static bool run_standby_check(struct checker *c, struct check_result *out)
 {
     static const char name[] = "RAFTD_PLANNED_MOVE";
 
@@ -298,7 +298,7 @@ static bool run_standby_check(struct checker *c, struct outcome *out)
 /* Returns true if --ready now fails for a different reason, which should be reported. Each report
  * costs a write and a line in the log, so reports back off for a script that prints a new text each
  * time. */
-static bool has_new_reason(struct checker *c, const struct outcome *o)
+static bool has_new_reason(struct checker *c, const struct check_result *o)
 {
     const mono_ms now = mono_now_ms();
 
@@ -317,7 +317,7 @@ static bool has_new_reason(struct checker *c, const struct outcome *o)
  * repeated, as during a start, because it may fail only because the lock is moving. */
 static void check_standby(struct checker *c)
 {
-    struct outcome o;
+    struct check_result o;
 
     c->task.rules.start_ms = c->task.mode == CHECKER_OF_STANDBY ? UINT64_MAX : 0;
     for (uint64_t runs = 0; !runs || wait_for_next(c); runs++) {

@@ -124,7 +124,7 @@ static void send_report(const struct guardian *g, const struct guard_report *r)
     (void)send(g->socket, r, sizeof *r, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-static void report(const struct guardian *g, enum guard_news news, int value)
+static void report(const struct guardian *g, enum guard_report_type news, int value)
 {
     send_report(g, &(struct guard_report){.news = news, .value = value});
 }

@@ -47,7 +47,7 @@ struct guard_times { /* valid until new times are sent */
     uint64_t die_at; /* after kill_at, and before the claim ends; 0 for never */
 };
 
-enum guard_news {
+enum guard_report_type {
     GUARD_FAILED,  /* value: errno. The program was not started, and the guardian has ended */
     GUARD_STARTED, /* value: the program's process. It may not have called exec yet */
     GUARD_LATE,    /* the deadline passed before the exec: the program was not run */
@@ -61,7 +61,7 @@ enum guard_news {
 };
 
 struct guard_report {
-    enum guard_news news;
+    enum guard_report_type news;
     int value;
     struct family_names names;
 };

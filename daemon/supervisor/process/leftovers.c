@@ -55,7 +55,7 @@ static void spare(struct family *f, pid_t pid)
 
 /* Decides whether a leftover process is kept, or killed as a subshell or as one of too many with
  * its name. `earlier` is the number of processes that were spared before this check. */
-static enum leftover_fate fate_of(const struct family *f, uint32_t earlier, const struct process *p,
+static enum leftover_class fate_of(const struct family *f, uint32_t earlier, const struct process *p,
                                   bool is_in_group)
 {
     uint32_t namesakes = 0;
@@ -87,7 +87,7 @@ struct leftovers leftovers_sort(struct family *f, pid_t shell, bool has_ended, b
             continue;
         }
         const struct process p = process_of(f->pids[i]);
-        const enum leftover_fate fate =
+        const enum leftover_class fate =
             may_stay ? fate_of(f, earlier, &p, is_in_group) : LEFTOVER_GUARDED;
         found.names[fate] = p.name;
         if (fate == LEFTOVER_KEPT) {

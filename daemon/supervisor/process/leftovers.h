@@ -7,7 +7,7 @@
 #include "supervisor/process/family.h"
 #include "supervisor/process/spawn.h"
 
-enum leftover_fate {
+enum leftover_class {
     LEFTOVER_KEPT,
     LEFTOVER_GUARDED,  /* killed, because it might be an instance of the lock's program or unit */
     LEFTOVER_SUBSHELL, /* a part of the script, such as its own timer */

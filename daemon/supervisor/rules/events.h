@@ -61,7 +61,7 @@ struct query {
     const char *public_why; /* as in struct trouble */
 };
 
-struct answer { /* raftd's response to a query, or a message of a stream */
+struct query_answer { /* raftd's response to a query, or a message of a stream */
     enum query_type to;
     bool has_more; /* the stream continues */
     uint64_t lease, ttl_ms, revision;
@@ -109,7 +109,7 @@ struct fitness {
     const char *public_why; /* as in struct trouble */
 };
 
-struct new_settings {
+struct reloaded_settings {
     uint64_t grace_ms, check_age_ms; /* as in struct supervisor_settings */
     bool consults, has_ready;    /* as in struct supervisor_settings */
     bool has_new_value;
@@ -151,10 +151,10 @@ enum event_type {
 struct supervisor_event {
     enum event_type type;
     uint64_t stalled_ms; /* how long raftctl was stalled with pending work since the last event */
-    struct answer answer;
+    struct query_answer answer;
     struct trouble trouble;
     struct fitness fitness;
-    struct new_settings reload;
+    struct reloaded_settings reload;
     int signal;
     uint32_t resource;
     const char *check_error; /* EVENT_FITNESS: why the check fails on this standby; or NULL */

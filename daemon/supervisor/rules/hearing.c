@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-void probe_round_add_reply(struct hearing *h, enum probe_reply reply, struct mac from)
+void probe_round_add_reply(struct probe_round *h, enum probe_reply reply, struct mac from)
 {
     if (reply == PROBE_REPLY_OWN) {
         h->has_own = true;
@@ -19,13 +19,13 @@ void probe_round_add_reply(struct hearing *h, enum probe_reply reply, struct mac
 
 /* Ends a round of probes, and returns whether its replies came from a host. A number of replies
  * that a switch's table does not explain counts as a host, so a lost reply only causes a delay. */
-enum heard hearing_end_round(struct hearing *h)
+enum probe_round_result hearing_end_round(struct probe_round *h)
 {
-    const struct hearing was = *h;
+    const struct probe_round was = *h;
     const bool is_table =
         was.asks_one && !was.has_second && (was.answers == 1 || was.answers == 2 + HEARING_DECOYS);
 
-    *h = (struct hearing){.asked = was.asked,
+    *h = (struct probe_round){.asked = was.asked,
                           .speaker = was.speaker,
                           .asks_one = was.asks_one || was.answers,
                           .pings = was.pings || is_table || was.has_own};

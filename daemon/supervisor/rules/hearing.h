@@ -29,9 +29,9 @@ enum probe_reply {
     PROBE_REPLY_PROOF,  /* a packet that only a host with the address sends */
 };
 
-enum heard { HEARD_NO_HOST, HEARD_UNCLEAR, HEARD_HOST };
+enum probe_round_result { HEARD_NO_HOST, HEARD_UNCLEAR, HEARD_HOST };
 
-struct hearing {        /* the state of probing one address; starts as all zeros */
+struct probe_round {        /* the state of probing one address; starts as all zeros */
     struct mac asked;   /* the MAC in the last reply */
     struct mac speaker; /* the MAC that messages name */
     bool asks_one;      /* the round has the probe to `asked`, and the decoys */
@@ -40,7 +40,7 @@ struct hearing {        /* the state of probing one address; starts as all zeros
     bool has_own, has_proof, has_second;
 };
 
-void probe_round_add_reply(struct hearing *h, enum probe_reply reply, struct mac from);
-enum heard hearing_end_round(struct hearing *h);
+void probe_round_add_reply(struct probe_round *h, enum probe_reply reply, struct mac from);
+enum probe_round_result hearing_end_round(struct probe_round *h);
 
 #endif

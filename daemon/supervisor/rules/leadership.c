@@ -25,7 +25,7 @@ static void ask(const struct step *x)
 
 static void take_news(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     const bool has_entered = x->s->is_duplicate && !a->is_duplicate;
 
     x->s->leader = a->leader;
@@ -39,7 +39,7 @@ static void take_news(const struct step *x)
 
 static enum deadline_decision take_claim(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     const enum deadline_decision decision = step_take_claim(x);
 
     x->t->is_asked |= a->is_asked;
@@ -66,7 +66,7 @@ static enum deadline_decision take_refusal(const struct step *x)
 
 static bool take(const struct step *x, enum deadline_decision *out)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     const bool is_refused = x->in->trouble.code != 0;
 
     if (a->to == QUERY_WATCH && a->where) {

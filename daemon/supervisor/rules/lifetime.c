@@ -14,34 +14,34 @@ enum {
 
 /* Returns the initial state of an address, with a kernel lifetime that suits the lock's TTL. A
  * longer lifetime tolerates a longer stall of raftctl, but delays the next holder after a kill. */
-struct lifetime lifetime_of(uint64_t ttl_ms)
+struct address_lifetime lifetime_of(uint64_t ttl_ms)
 {
-    return (struct lifetime){.seconds = ttl_ms < LONG_TTL_MS ? 1 : LIFETIME_SECONDS_MAX};
+    return (struct address_lifetime){.seconds = ttl_ms < LONG_TTL_MS ? 1 : LIFETIME_SECONDS_MAX};
 }
 
-static uint64_t length_ms(const struct lifetime *l)
+static uint64_t length_ms(const struct address_lifetime *l)
 {
     return 1000ULL * l->seconds;
 }
 
-uint32_t lifetime_linger_ms(const struct lifetime *l)
+uint32_t lifetime_linger_ms(const struct address_lifetime *l)
 {
     return (uint32_t)length_ms(l) + LIFETIME_LATE_MS;
 }
 
-uint64_t lifetime_put_by(const struct lifetime *l, uint64_t ends_at)
+uint64_t lifetime_put_by(const struct address_lifetime *l, uint64_t ends_at)
 {
     return mono_left(l->margin_ms ? 2 * l->margin_ms : lifetime_linger_ms(l), ends_at);
 }
 
-uint64_t lifetime_gone_by(const struct lifetime *l, uint64_t ends_at)
+uint64_t lifetime_gone_by(const struct address_lifetime *l, uint64_t ends_at)
 {
     return mono_later(lifetime_put_by(l, ends_at), l->put_at) + lifetime_linger_ms(l);
 }
 
 /* Returns when to add or refresh the address next, or UINT64_MAX if the lease is too short for
  * that. If the lease is not renewed, one last refresh uses the rest of it. */
-static uint64_t next_put(const struct lifetime *l, uint64_t ends_at, uint64_t now)
+static uint64_t next_put(const struct address_lifetime *l, uint64_t ends_at, uint64_t now)
 {
     uint64_t put_by = lifetime_put_by(l, ends_at), last = mono_left(LAST_PUT_MS, put_by);
     uint64_t at = mono_earlier(l->put_at + length_ms(l) / PUTS_PER_LIFETIME, l->announce_at);
@@ -54,14 +54,14 @@ static uint64_t next_put(const struct lifetime *l, uint64_t ends_at, uint64_t no
 
 /* Returns the time at which raftctl removes the address, or UINT64_MAX if it is not set. raftctl
  * does not leave this to the kernel, whose timer stands still while the machine sleeps. */
-uint64_t lifetime_removal(const struct lifetime *l, uint64_t ends_at)
+uint64_t lifetime_removal(const struct address_lifetime *l, uint64_t ends_at)
 {
     const uint64_t silent_at = l->margin_ms ? mono_left(l->margin_ms, ends_at) : UINT64_MAX;
 
     return l->put_at ? mono_earlier(l->put_at + length_ms(l), silent_at) : UINT64_MAX;
 }
 
-enum lifetime_step lifetime_step(const struct lifetime *l, uint64_t ends_at, uint64_t now)
+enum lifetime_step lifetime_step(const struct address_lifetime *l, uint64_t ends_at, uint64_t now)
 {
     if (now >= next_put(l, ends_at, now)) {
         return LIFETIME_PUT;
@@ -69,12 +69,12 @@ enum lifetime_step lifetime_step(const struct lifetime *l, uint64_t ends_at, uin
     return now >= lifetime_removal(l, ends_at) ? LIFETIME_REMOVE : LIFETIME_WAIT;
 }
 
-uint64_t lifetime_due(const struct lifetime *l, uint64_t ends_at, uint64_t now)
+uint64_t lifetime_due(const struct address_lifetime *l, uint64_t ends_at, uint64_t now)
 {
     return mono_earlier(next_put(l, ends_at, now), lifetime_removal(l, ends_at));
 }
 
-bool lifetime_put(struct lifetime *l, bool is_new, uint64_t now)
+bool lifetime_put(struct address_lifetime *l, bool is_new, uint64_t now)
 {
     l->put_at = now;
     if (!is_new && now < l->announce_at) {

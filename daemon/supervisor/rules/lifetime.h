@@ -23,28 +23,28 @@ enum {
 
 enum lifetime_step { LIFETIME_WAIT, LIFETIME_PUT, LIFETIME_REMOVE };
 
-struct lifetime {
+struct address_lifetime {
     uint32_t seconds;
     uint64_t margin_ms; /* 0 if there is no packet filter */
     uint64_t put_at;    /* time of the last put; 0 if the address is not set */
     uint64_t announce_at, announce_ms;
 };
 
-struct lifetime lifetime_of(uint64_t ttl_ms);
-uint32_t lifetime_linger_ms(const struct lifetime *l);
+struct address_lifetime lifetime_of(uint64_t ttl_ms);
+uint32_t lifetime_linger_ms(const struct address_lifetime *l);
 /* Returns the time by which a request to add or refresh the address must reach the kernel.
  * `ends_at` is the end of the lease. */
-uint64_t lifetime_put_by(const struct lifetime *l, uint64_t ends_at);
+uint64_t lifetime_put_by(const struct address_lifetime *l, uint64_t ends_at);
 /* Return the time at which raftctl has to remove the address, and the time by which the kernel has
  * certainly removed it, provided that every put came in time. */
-uint64_t lifetime_removal(const struct lifetime *l, uint64_t ends_at);
-uint64_t lifetime_gone_by(const struct lifetime *l, uint64_t ends_at);
+uint64_t lifetime_removal(const struct address_lifetime *l, uint64_t ends_at);
+uint64_t lifetime_gone_by(const struct address_lifetime *l, uint64_t ends_at);
 
-enum lifetime_step lifetime_step(const struct lifetime *l, uint64_t ends_at, uint64_t now);
+enum lifetime_step lifetime_step(const struct address_lifetime *l, uint64_t ends_at, uint64_t now);
 /* Returns when to call lifetime_step() again unless `ends_at` changes, or UINT64_MAX for never. */
-uint64_t lifetime_due(const struct lifetime *l, uint64_t ends_at, uint64_t now);
+uint64_t lifetime_due(const struct address_lifetime *l, uint64_t ends_at, uint64_t now);
 /* Records that the address was added or refreshed at `now`. Returns true if the caller should
  * announce it now. Set `is_new` if the neighbors may not know where the address is. */
-bool lifetime_put(struct lifetime *l, bool is_new, uint64_t now);
+bool lifetime_put(struct address_lifetime *l, bool is_new, uint64_t now);
 
 #endif

@@ -102,7 +102,7 @@ static void ask(const struct step *x)
 
 static enum deadline_decision take_lease(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     uint64_t *ttl_ms = &x->s->settings.ttl_ms;
 
     if (a->ttl_ms >= *ttl_ms + 1000) { /* raftd has raised the TTL, and not just rounded it up */
@@ -221,7 +221,7 @@ static enum deadline_decision take_loss(const struct step *x, const char *why)
 
 static enum deadline_decision take_claim(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     struct tenure *t = x->t;
 
     if (t->deadline.fence && a->cluster_id && strcmp(a->cluster_id, t->cluster_id) != 0) {

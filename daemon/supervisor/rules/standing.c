@@ -15,7 +15,7 @@ enum {
 
 void standing_record_drain_and_pause(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
 
     x->s->is_drained = a->is_drained;
     x->s->is_paused_here = a->is_paused_here;
@@ -180,7 +180,7 @@ static bool ask_for_lock(const struct step *x, const char *why)
  * previous holder has not failed. raftd may refuse, and the request is then repeated with a back-off. */
 static void follow_leader(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     struct tenure *t = x->t;
 
     if (!t->leads || a->holds || a->is_asked || x->s->phase != PHASE_WAITING) {
@@ -201,7 +201,7 @@ static void follow_leader(const struct step *x)
  * request is repeated after the same time, because raftd may refuse. */
 static void request_lock_if_preferred(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     const uint64_t wait_ms = x->s->settings.prefer_ms << min_u64(a->failures, PREFER_DOUBLINGS_MAX);
     struct tenure *t = x->t;
 
@@ -228,7 +228,7 @@ static void request_lock_if_preferred(const struct step *x)
 
 void standing_take_answer(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     struct tenure *t = x->t;
 
     standing_record_drain_and_pause(x);
@@ -302,5 +302,5 @@ void standing_return(const struct step *x)
     }
     s->has_printed_waiting &= !x->t->started;
     s->began = supervisor_has_program(s) ? x->now : s->began;
-    s->outcome = (struct outcome){0};
+    s->outcome = (struct supervisor_outcome){0};
 }

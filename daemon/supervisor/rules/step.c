@@ -72,7 +72,7 @@ void step_disconnect(const struct step *x)
 
 enum deadline_decision step_take_claim(const struct step *x)
 {
-    const struct answer *a = &x->in->answer;
+    const struct query_answer *a = &x->in->answer;
     const struct deadline_answer claim = {
         .is_leader = a->holds, .fence = a->fence, .remaining_ms = a->remaining_ms};
     struct deadline *d = &x->t->deadline;

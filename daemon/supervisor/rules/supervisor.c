@@ -109,7 +109,7 @@ static void lose(const struct step *x, const char *why)
 
 /* Records a planned move as the reason for the stop. `fate` and `why` are as for
  * words_end_claim(). */
-static void move(const struct step *x, enum fate fate, const char *why)
+static void move(const struct step *x, enum claim_end fate, const char *why)
 {
     x->t->is_moving = true;
     words_end_claim(x, fate, why);
@@ -209,7 +209,7 @@ static void on_fitness(const struct step *x)
  * needs the record to wait for a first --ready. */
 static void on_reload(const struct step *x)
 {
-    const struct new_settings *next = &x->in->reload;
+    const struct reloaded_settings *next = &x->in->reload;
     const bool enters_again = next->has_new_value || (next->consults && !x->s->settings.consults &&
                                                       x->s->phase == PHASE_WAITING);
 
@@ -431,7 +431,7 @@ static void on_up(const struct step *x)
 static void on_failed(const struct step *x)
 {
     const struct trouble *trouble = &x->in->trouble;
-    struct outcome *o = &x->s->outcome;
+    struct supervisor_outcome *o = &x->s->outcome;
 
     if (!stop(x)) {
         return;

@@ -132,7 +132,7 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     bool has_sent_release; /* the release was sent on this connection */
 };
 
-struct outcome {
+struct supervisor_outcome {
     int code;   /* a negative error with a message; 0 if the program has ended by itself */
     int status; /* the exit status */
     int signal; /* the signal by which raftctl has to end; 0 if none */
@@ -152,7 +152,7 @@ struct supervisor { /* read-only outside this directory */
     struct supervisor_settings settings;
     enum phase phase;
     struct tenure tenure;
-    struct outcome outcome;
+    struct supervisor_outcome outcome;
     struct instance_facts facts; /* only the cause and what belongs to it: see facts.h */
     mono_ms began;
     bool is_short;    /* the claim has the timing of a short TTL */

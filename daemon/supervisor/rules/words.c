@@ -127,7 +127,7 @@ void supervisor_describe(const struct supervisor *s, char *text, size_t size)
 
 void words_fail(const struct step *x, const struct trouble *trouble)
 {
-    struct outcome *o = &x->s->outcome;
+    struct supervisor_outcome *o = &x->s->outcome;
 
     o->code = trouble->code;
     o->status = trouble->status || !trouble->code ? trouble->status : SUPERVISOR_FAILED;
@@ -198,7 +198,7 @@ static void append_program(struct supervisor *s, const char *what, const char *t
                supervisor_program_name(s), what, time);
 }
 
-void words_end_claim(const struct step *x, enum fate fate, const char *why)
+void words_end_claim(const struct step *x, enum claim_end fate, const char *why)
 {
     static const char *const fates[] = {[FATE_LOST] = "is lost",
                                         [FATE_MOVED] = "is moved on request",

@@ -6,7 +6,7 @@
 
 enum { WORDS_SLOW_MS = 2000 }; /* after this time without an answer, a message is printed */
 
-enum fate { FATE_LOST, FATE_MOVED, FATE_PAUSED, FATE_GIVEN_UP }; /* how the claim ended */
+enum claim_end { FATE_LOST, FATE_MOVED, FATE_PAUSED, FATE_GIVEN_UP }; /* how the claim ended */
 
 /* Returns true if raftd has denied the claim and given a reason, and no newer request is
  * pending. */
@@ -21,7 +21,7 @@ void words_fail(const struct step *x, const struct trouble *trouble);
 void words_waited_enough(const struct step *x);
 /* Sets the outcome to say how and why the claim has ended. If `why` is NULL, raftd has not renewed
  * the claim in time. */
-void words_end_claim(const struct step *x, enum fate fate, const char *why);
+void words_end_claim(const struct step *x, enum claim_end fate, const char *why);
 void words_program_is_down(const struct step *x);
 
 #endif

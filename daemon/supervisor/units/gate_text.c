@@ -70,7 +70,7 @@ static bool may_hang(const struct unit *mount)
     return false;
 }
 
-static void put_conditions(const struct unit_group *t, const struct slot *s, struct buf *out)
+static void put_conditions(const struct unit_group *t, const struct unit_slot *s, struct buf *out)
 {
     NAMED_EACH (t, s->needs, other) {
         const struct unit *u = &other->unit;
@@ -86,7 +86,7 @@ static void put_conditions(const struct unit_group *t, const struct slot *s, str
 
 /* Appends the directives that stop the unit together with the storage below it (U17). PartOf= also
  * follows a restart, and StopPropagatedFrom= also follows umount(8). */
-static void put_stops(const struct unit_group *t, const struct slot *s, struct buf *out)
+static void put_stops(const struct unit_group *t, const struct unit_slot *s, struct buf *out)
 {
     NAMED_EACH (t, s->needs, other) {
         if (needs_rests_on(t, s, other)) {
@@ -97,7 +97,7 @@ static void put_stops(const struct unit_group *t, const struct slot *s, struct b
 
 /* Appends ExecCondition= lines that repeat the gate's conditions, because systemd 257 does not test
  * a condition before an automatic restart, but runs ExecCondition=. */
-static void put_commands(const struct unit_group *t, const struct slot *s, const char *file,
+static void put_commands(const struct unit_group *t, const struct unit_slot *s, const char *file,
                          struct buf *out)
 {
     buf_printf(out, "ExecCondition=+test -e " GATE_RUNTIME "%s/%s", t->host.lock, file);
@@ -117,7 +117,7 @@ static void put_commands(const struct unit_group *t, const struct slot *s, const
 
 /* Appends the commands with which a unit creates and removes its UNIT.up file. The unit does this
  * itself, so that the next unit can be started by hand at once. */
-static void put_up_file(const struct unit_group *t, const struct slot *s, struct buf *out)
+static void put_up_file(const struct unit_group *t, const struct unit_slot *s, struct buf *out)
 {
     const struct gate_path path = up_file_of(t, &s->unit);
 
@@ -127,7 +127,7 @@ static void put_up_file(const struct unit_group *t, const struct slot *s, struct
     }
 }
 
-void gate_text_put(const struct unit_group *t, const struct slot *s, struct buf *out)
+void gate_text_put(const struct unit_group *t, const struct unit_slot *s, struct buf *out)
 {
     const char *lock = t->host.lock, *file = s->is_handler ? "claimed" : "held";
     const bool has_up_file = !unit_is_mount(&s->unit) && needs_is_needed(t, s);

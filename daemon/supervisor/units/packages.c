@@ -49,7 +49,7 @@ static bool is_recent(struct timespec at, time_t seconds)
 /* ---- The packages that dpkg has not finished ---- */
 
 struct package {
-    char name[sizeof((struct installation_sight *)NULL)->package], architecture[32], state[24];
+    char name[sizeof((struct package_state *)NULL)->package], architecture[32], state[24];
 };
 
 struct unfinished {
@@ -210,10 +210,10 @@ static enum installation_kind kind_of(const struct package *package, bool is_of_
     return strcmp(package->state, "unpacked") == 0 ? INSTALLATION_UNPACKED : INSTALLATION_BROKEN;
 }
 
-static struct installation_sight read_dpkg(const struct packages *p, const struct unit_group *t,
+static struct package_state read_dpkg(const struct packages *p, const struct unit_group *t,
                                            bool runs)
 {
-    struct installation_sight sight = {.manager = "dpkg"};
+    struct package_state sight = {.manager = "dpkg"};
     struct unfinished all = {0};
 
     find_unfinished(p, &all);
@@ -248,9 +248,9 @@ static void poll_dpkg(struct packages *p, const struct unit_group *t)
 /* Returns what dpkg, rpm or pacman is installing now. dnf and zypper hold rpm's lock only during a
  * transaction. pacman's lock is the existence of a file, which survives a crash, so only a recent
  * one counts. */
-struct installation_sight packages_poll(struct packages *p, const struct unit_group *t)
+struct package_state packages_poll(struct packages *p, const struct unit_group *t)
 {
-    struct installation_sight other = {.kind = INSTALLATION_OF_UNKNOWN};
+    struct package_state other = {.kind = INSTALLATION_OF_UNKNOWN};
 
     poll_dpkg(p, t);
     if (is_locked(p, "var/lib/rpm/.rpm.lock") || is_locked(p, "usr/lib/sysimage/rpm/.rpm.lock")) {

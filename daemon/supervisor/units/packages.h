@@ -9,9 +9,9 @@
 struct packages {     /* begins as zeros, except for `root` */
     const char *root; /* the root of the file system; "" for the real one */
     uint64_t stamp;   /* a hash of all that `of_dpkg` depends on; 0 if nothing is cached */
-    struct installation_sight of_dpkg;
+    struct package_state of_dpkg;
 };
 
-struct installation_sight packages_poll(struct packages *p, const struct unit_group *t);
+struct package_state packages_poll(struct packages *p, const struct unit_group *t);
 
 #endif

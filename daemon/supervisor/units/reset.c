@@ -36,9 +36,9 @@ int reset_check_host(const char *root, struct ctl_error *e)
     return 0;
 }
 
-int reset_open(struct reset *r, const char *root, const char *dir, const char *lock)
+int reset_open(struct host_reset *r, const char *root, const char *dir, const char *lock)
 {
-    static struct healing unshared;
+    static struct reset_timer unshared;
     const int fd = open(gate_path_of(dir, RESET_FILE).text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     int code = fd < 0 ? -errno : -posix_fallocate(fd, 0, sizeof unshared);
     void *shared =
@@ -67,7 +67,7 @@ static void write_to(const char *path, const char *text)
 
 /* Records a SIGKILL of the units, and reboots the host through sysrq if that is due. It neither
  * syncs nor asks systemd, because both could wait for the disk that hangs (H2). */
-void reset_after_kill(const struct reset *r, mono_ms now)
+void reset_after_kill(const struct host_reset *r, mono_ms now)
 {
     if (healing_take_kill(r->healing, now)) {
         write_to(r->log, r->message);

@@ -10,8 +10,8 @@
 
 #define RESET_FILE "healing"
 
-struct reset { /* may be copied */
-    struct healing *healing;
+struct host_reset { /* may be copied */
+    struct reset_timer *healing;
     char log[128], trigger[128];
     char message[512];
 };
@@ -22,10 +22,10 @@ int reset_check_host(const char *root, struct ctl_error *e);
 
 /* Maps the shared reset timer from the runtime directory `dir`. Returns 0, or -errno. After an
  * error, `healing` is valid but not shared. */
-int reset_open(struct reset *r, const char *root, const char *dir, const char *lock);
+int reset_open(struct host_reset *r, const char *root, const char *dir, const char *lock);
 
 /* Resets the host if the units have survived SIGKILL for too long. Call it after each SIGKILL of
  * units that may run. It allocates nothing, and waits for no disk. */
-void reset_after_kill(const struct reset *r, mono_ms now);
+void reset_after_kill(const struct host_reset *r, mono_ms now);
 
 #endif

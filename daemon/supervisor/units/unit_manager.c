@@ -398,7 +398,7 @@ static void doze(struct unit_manager *s)
 static void take_turn(struct unit_manager *s)
 {
     struct unit_event event = next_event(s);
-    struct installation_sight sight;
+    struct package_state sight;
 
     if (unit_machine_needs_package_state(&s->machine, event.type)) {
         sight = packages_poll(&s->packages, &s->machine.group);

@@ -24,7 +24,7 @@ struct unit_manager_task { /* all borrowed. The strings must not point into the 
     const struct option_values *names;
     const char *lock;
     struct gate_path dir; /* the runtime directory (gate.h) */
-    struct reset reset;
+    struct host_reset reset;
     struct unit_machine_settings settings;
     struct unit_manager_command last;
     void (*warn)(void *arg, const char *text); /* if NULL, warnings go to stderr */

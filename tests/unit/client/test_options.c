@@ -14,7 +14,7 @@
 #include "raftctl/help.h"
 #include "raftctl/keys/words.h"
 
-static struct words words;
+static struct shell_words words;
 static struct invocation inv;
 static struct ctl_error error;
 
@@ -526,7 +526,7 @@ static void the_table_is_complete(void **state)
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {
             assert_non_null(strstr(buf_str(&help), ctl_options[*o].name));
         }
-        for (const struct term *t = c->terms; t && t->word; t++) {
+        for (const struct help_term *t = c->terms; t && t->word; t++) {
             char row[32];
             (void)snprintf(row, sizeof row, "\n  %s  ", t->word);
             assert_non_null(strstr(buf_str(&help), row));

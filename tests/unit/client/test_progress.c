@@ -8,7 +8,7 @@
 
 #include "client/progress_line.h"
 
-static struct progress progress;
+static struct progress_line progress;
 static struct buf out;
 
 static void begin(enum progress_style style, uint64_t now)

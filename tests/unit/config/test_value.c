@@ -15,7 +15,7 @@ static int reset(void **state)
 static void assert_takes(const char *section, const char *key, const char *value,
                          const char *canonical)
 {
-    const struct option *o = option_find(section, key);
+    const struct config_option *o = option_find(section, key);
     struct buf text = BUF_INIT;
 
     assert_int_equal(option_set(o, value, &config, &text), 0);
@@ -357,7 +357,7 @@ static const char *const released[][4] = {
 
 static void assert_released(const struct config *c, const char *const row[4])
 {
-    const struct option *o = option_find(row[0], row[1]);
+    const struct config_option *o = option_find(row[0], row[1]);
     struct buf text = BUF_INIT;
 
     option_print(o, c, 0, &text);

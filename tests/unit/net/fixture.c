@@ -182,7 +182,7 @@ static void member_gone(void *arg, raft_id peer)
 }
 
 static void member_failed(void *arg, raft_id peer, int code, const char *why,
-                          struct peer_signs signs)
+                          struct peer_dial_failure signs)
 {
     struct member *m = arg;
 

@@ -215,7 +215,7 @@ static void a_slow_member_gets_a_second_dial(void **state)
     stage_done(&s);
 }
 
-static struct net_found probe_name(struct stage *s, bool is_started)
+static struct net_probe_outcome probe_name(struct stage *s, bool is_started)
 {
     struct link *probe = net_probe_open(s->m->net, address);
     const int fd = is_started ? stage_accept(s) : -1;
@@ -224,7 +224,7 @@ static struct net_found probe_name(struct stage *s, bool is_started)
         raw_send_hello(fd, 2, 1);
     }
     until(&s->w, net_probe_result(probe).id || net_probe_result(probe).code);
-    const struct net_found found = net_probe_result(probe);
+    const struct net_probe_outcome found = net_probe_result(probe);
     net_probe_close(probe);
     assert_true(fd < 0 || close(fd) == 0);
     return found;

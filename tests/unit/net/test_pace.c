@@ -14,7 +14,7 @@ enum { RUN_MS_MAX = 10000 };
 /* A link that delivers `rate` bytes a second, with more to send than it can take. */
 struct wire {
     struct pace pace;
-    struct pace_sight sight;
+    struct pace_tcp_info sight;
     double rate;
     uint64_t written, arrived;
     uint32_t ms;                         /* since the beginning */

@@ -105,7 +105,7 @@ const char *fake_socket(void)
 
 static void exec_raftctl(const char *line)
 {
-    struct words words;
+    struct shell_words words;
     const char *why;
     char *argv[WORDS_MAX + 2] = {NULL};
 

@@ -33,7 +33,7 @@ static void expect(render_fn *render, const char *json, const char *expected)
     struct buf out = BUF_INIT;
     json_t *value = parse(json);
 
-    render(&(struct result){&quiet, &none, value}, &out);
+    render(&(struct command_result){&quiet, &none, value}, &out);
     assert_string_equal(buf_str(&out), expected);
     json_decref(value);
     buf_done(&out);
@@ -45,7 +45,7 @@ static void expect_health(const char *json, const char *expected)
     struct buf out = BUF_INIT;
     json_t *value = parse(json);
 
-    render_status(&(struct result){&quiet, &none, value}, &out);
+    render_status(&(struct command_result){&quiet, &none, value}, &out);
     const char *line = strchr(buf_str(&out), '\n') + 1;
     char health[256] = "";
     assert_in_range(strcspn(line, "\n"), 1, sizeof health - 1);
@@ -223,14 +223,14 @@ static void status_survives_nonsense(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
         json_t *value = parse(values[i]);
-        render_status(&(struct result){&quiet, &none, value}, &out);
-        render_members(&(struct result){&quiet, &none, value}, &out);
-        render_leader(&(struct result){&quiet, &none, value}, &out);
-        render_list(&(struct result){&quiet, &none, value}, &out);
-        render_member(&(struct result){&quiet, &none, value}, &out);
-        render_removed(&(struct result){&quiet, &none, value}, &out);
-        render_replaced(&(struct result){&quiet, &none, value}, &out);
-        render_hand_over(&(struct result){&quiet, &none, value}, &out);
+        render_status(&(struct command_result){&quiet, &none, value}, &out);
+        render_members(&(struct command_result){&quiet, &none, value}, &out);
+        render_leader(&(struct command_result){&quiet, &none, value}, &out);
+        render_list(&(struct command_result){&quiet, &none, value}, &out);
+        render_member(&(struct command_result){&quiet, &none, value}, &out);
+        render_removed(&(struct command_result){&quiet, &none, value}, &out);
+        render_replaced(&(struct command_result){&quiet, &none, value}, &out);
+        render_hand_over(&(struct command_result){&quiet, &none, value}, &out);
         render_watch(value, &out);
         render_where(value, &out);
         json_decref(value);
@@ -455,7 +455,7 @@ static void status_shows_the_bound_address(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct buf out = BUF_INIT;
         json_t *value = parse(cases[i][0]);
-        render_status(&(struct result){&quiet, &none, value}, &out);
+        render_status(&(struct command_result){&quiet, &none, value}, &out);
         assert_non_null(strstr(buf_str(&out), cases[i][1]));
         json_decref(value);
         buf_done(&out);
@@ -474,7 +474,7 @@ static void the_member_table_fits_a_terminal(void **state)
     json_object_set_new(member, "address", json_string("192.168.100.101:17400"));
     assert_int_equal(openpty(&ends[0], &ends[1], NULL, NULL, NULL), 0);
     assert_int_equal(dup2(ends[1], STDOUT_FILENO), STDOUT_FILENO);
-    render_status(&(struct result){&quiet, &none, value}, &out);
+    render_status(&(struct command_result){&quiet, &none, value}, &out);
     assert_int_equal(dup2(saved, STDOUT_FILENO), STDOUT_FILENO);
     assert_int_equal(close(saved) | close(ends[0]) | close(ends[1]), 0);
     assert_non_null(

@@ -11,7 +11,7 @@
 #include "raftd/commands/commands.h"
 
 static struct {
-    struct slot slot;
+    struct command_slot slot;
     raft_index applied, checkpointed;
     bool is_read; /* the rows on disk were opened */
     bool disk_hangs;
@@ -53,31 +53,31 @@ size_t admin_call_unsent(const struct admin_call *call)
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
     (void)s;
-    fake.slot = (struct slot){.answer = answer, .call = call};
+    fake.slot = (struct command_slot){.answer = answer, .call = call};
     return 1;
 }
 
-struct slot *commands_slot_find(const struct server *s, uint64_t token)
+struct command_slot *commands_slot_find(const struct server *s, uint64_t token)
 {
     (void)s;
     (void)token;
     return &fake.slot;
 }
 
-void commands_slot_close(struct server *s, struct slot *slot)
+void commands_slot_close(struct server *s, struct command_slot *slot)
 {
     mem_free(slot->backup);
-    *slot = (struct slot){0};
+    *slot = (struct command_slot){0};
     s->backups--;
 }
 
-void commands_reply_error(struct server *s, struct slot *slot, int code, const char *why)
+void commands_reply_error(struct server *s, struct command_slot *slot, int code, const char *why)
 {
     admin_answer(slot->call, code, 0, why, NULL, 0);
     commands_slot_close(s, slot);
 }
 
-void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
+void commands_reply(struct server *s, struct command_slot *slot, const struct buf *json)
 {
     (void)json;
     commands_reply_error(s, slot, 0, NULL);

@@ -11,7 +11,7 @@
 #include "raftd/commands/commands.h"
 
 static struct config config = {.http_show_locks = true};
-static struct slot slots[2];
+static struct command_slot slots[2];
 static struct server server;
 static shared_read_cb *reading; /* NULL: no read is open */
 static raft_index applied;
@@ -30,11 +30,11 @@ void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client)
 
 uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct admin_call *call)
 {
-    slots[s->slots_count] = (struct slot){.answer = answer, .call = call};
+    slots[s->slots_count] = (struct command_slot){.answer = answer, .call = call};
     return s->slots_count++;
 }
 
-struct slot *commands_slot_find(const struct server *s, uint64_t token)
+struct command_slot *commands_slot_find(const struct server *s, uint64_t token)
 {
     return &s->slots[token];
 }
@@ -76,7 +76,7 @@ void show_lock_state(const struct server *s, const struct blob *name, const char
 void commands_text_reset(struct buf *text)
 {
 }
-void commands_reply(struct server *s, struct slot *slot, const struct buf *json)
+void commands_reply(struct server *s, struct command_slot *slot, const struct buf *json)
 {
 }
 const char *native_check_name(const struct admin_request *r)

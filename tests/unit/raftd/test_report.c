@@ -259,7 +259,7 @@ static void test_bootstrap(void **state)
     expect(&out, "{\"cluster_id\":\"cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd\"}");
 }
 
-static const struct report_words names = {.name = "b", .old_name = "a"};
+static const struct report_change_texts names = {.name = "b", .old_name = "a"};
 
 /* The result of each kind of change, as raftctl(1) describes it. */
 static void test_membership_changes(void **state)
@@ -267,23 +267,23 @@ static void test_membership_changes(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_ADD, .id = 4},
+    report_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 4},
                   &(struct peer_change_reply){.index = 12, .role = RAFT_VOTER}, &names);
     expect(&out, "{\"id\":4,\"role\":\"voter\",\"index\":12,\"name\":\"b\"}");
-    report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_DEMOTE, .id = 4},
+    report_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_DEMOTE, .id = 4},
                   &(struct peer_change_reply){.index = 13, .role = RAFT_LEARNER}, &names);
     expect(&out, "{\"id\":4,\"role\":\"learner\",\"index\":13,\"name\":\"b\"}");
-    report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_REMOVE, .id = 3},
+    report_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_REMOVE, .id = 3},
                   &(struct peer_change_reply){.index = 14}, &names);
     expect(&out, "{\"id\":3,\"index\":14,\"name\":\"b\"}");
-    report_change(&out, &(struct report_asked){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
+    report_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
                   &(struct peer_change_reply){.index = 15}, &names);
     expect_file(&out, "raftd/expected/replace.json");
 }
 
 static void test_hand_over(void **state)
 {
-    const struct report_asked asked = {.kind = PEER_CHANGE_TRANSFER};
+    const struct report_change_request asked = {.kind = PEER_CHANGE_TRANSFER};
     struct peer_change_reply done = {.from = 1, .to = 2, .term = 8, .gap_ms = 4};
     struct buf out = BUF_INIT;
 
@@ -298,8 +298,8 @@ static void test_hand_over(void **state)
 
 static void test_progress(void **state)
 {
-    const struct report_asked four = {.kind = PEER_CHANGE_ADD, .id = 4};
-    const struct report_asked best = {.kind = PEER_CHANGE_TRANSFER};
+    const struct report_change_request four = {.kind = PEER_CHANGE_ADD, .id = 4};
+    const struct report_change_request best = {.kind = PEER_CHANGE_TRANSFER};
     struct peer_change_reply r = {.step = PEER_CHANGE_CATCHING_UP, .match = 430, .last = 1000};
     struct buf out = BUF_INIT;
 

@@ -198,7 +198,7 @@ void rig_submit(struct store_batch batch)
     store_submit(rig.store, &batch);
 }
 
-static int end_job(const struct store_worker *worker, sem_t *gate, enum store_way completes)
+static int end_job(const struct store_worker *worker, sem_t *gate, enum store_batch_route completes)
 {
     uint64_t seq = 0, want = rig.committer->way == completes ? rig.committer->batch.seq : 0;
 

@@ -106,7 +106,7 @@ static int setup(void **state)
 
 static bool covers(const char *dir, uint64_t bytes)
 {
-    const struct store_need need = {.bytes = bytes};
+    const struct store_space_need need = {.bytes = bytes};
     struct store_reserve r;
     struct store_env env;
     bool news = false;

@@ -52,7 +52,7 @@ static bool next_row(void *given, struct store_checkpoint *part)
 static int make(const char *dir)
 {
     uint32_t given = 0;
-    const struct store_beginning b = {
+    const struct store_initial_data b = {
         .id = FIXTURE_NODE,
         .cluster = {{1, 2, 3}},
         .applied = {.at = {.index = 40, .term = 6, .chain = 5, .membership_index = 40},

@@ -123,7 +123,7 @@ struct told {
     unsigned kinds;
 };
 
-static int take_step(void *arg, const struct store_step *step)
+static int take_step(void *arg, const struct store_progress *step)
 {
     struct told *t = arg;
 

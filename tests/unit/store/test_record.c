@@ -16,7 +16,7 @@ static const struct store_identity an_identity = {.format = 1,
                                                   .id = 0x01020304,
                                                   .created_ms = 0x1122334455667788,
                                                   .store = {.bytes = {0xaa, 0xbb}}};
-static const struct store_hard a_hard = {.cluster = {.bytes = {0xcc}},
+static const struct store_hard_state a_hard = {.cluster = {.bytes = {0xcc}},
                                          .term = 0x0102030405060708,
                                          .vote = 0xfffffffe,
                                          .loyal_ms = 0x01f4};
@@ -72,7 +72,7 @@ static void named_records_come_back(void **state)
 {
     uint8_t bytes[STORE_IDENTITY_SIZE];
     struct store_identity identity = {0};
-    struct store_hard hard = {0};
+    struct store_hard_state hard = {0};
     uint64_t incarnation = 0;
 
     (void)state;
@@ -109,7 +109,7 @@ static void identities_differ_in_each_part(void **state)
 static const char *read_any(int kind, const void *data, size_t size)
 {
     struct store_identity identity;
-    struct store_hard hard;
+    struct store_hard_state hard;
     struct store_entry_view view;
     uint64_t incarnation;
 
@@ -194,7 +194,7 @@ static void reseal(const char *name, uint8_t *bytes, size_t size)
 static void invalid_records_with_a_right_checksum_are_refused(void **state)
 {
     uint8_t bytes[64] = {0};
-    struct store_hard hard;
+    struct store_hard_state hard;
 
     (void)state;
     store_record_put_identity(&an_identity, bytes);

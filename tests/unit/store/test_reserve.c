@@ -52,9 +52,9 @@ static void nothing_is_reserved_beyond_the_map(void **state)
     assert_int_equal(store_reserve_target(16 * MIB, 16 * MIB, step, 16 * MIB, true), 0);
 }
 
-static struct store_need need_of(uint64_t size)
+static struct store_space_need need_of(uint64_t size)
 {
-    struct store_need need = {0};
+    struct store_space_need need = {0};
 
     store_reserve_record(size, 4096, &need);
     return need;
@@ -107,12 +107,12 @@ static void blocks_are_allocated_ahead_of_the_file(void **state)
         assert_true(allocated(*state) >= now.wanted_bytes);
     }
     /* A large need at once. */
-    const struct store_need much = {.bytes = now.wanted_bytes, .pages_bytes = MIB};
+    const struct store_space_need much = {.bytes = now.wanted_bytes, .pages_bytes = MIB};
     assert_true(store_reserve_covers(&r, &much, &news));
     store_reserve_get(&r, &now);
     assert_in_range(now.ahead_bytes, now.wanted_bytes + MIB / 2, now.wanted_bytes + MIB);
     /* A need above the size of the map is not a matter of the file system. */
-    const struct store_need too_much = {.bytes = 10 * (uint64_t)FIXTURE_MAP_SIZE};
+    const struct store_space_need too_much = {.bytes = 10 * (uint64_t)FIXTURE_MAP_SIZE};
     assert_true(store_reserve_covers(&r, &too_much, &news));
     assert_false(news);
     store_env_close(&env);
@@ -133,8 +133,8 @@ static void rewrite(MDB_txn *txn, MDB_dbi named, void *arg)
 static void use_free_pages(void *arg)
 {
     const char *dir = arg;
-    const struct store_need pages = {.pages_bytes = MIB / 2};
-    const struct store_need row = {.bytes = 3 * MIB};
+    const struct store_space_need pages = {.pages_bytes = MIB / 2};
+    const struct store_space_need row = {.bytes = 3 * MIB};
     struct store_reserve r;
     struct store_reserve_state now;
     struct store_env env;
@@ -192,7 +192,7 @@ static uint64_t used_by(const struct store_env *env)
 
 static void append_within_estimate(const struct store_env *env, uint8_t round, size_t size)
 {
-    struct store_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * env->page};
+    struct store_space_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * env->page};
     const uint64_t before = used_by(env);
     MDB_txn *txn;
 

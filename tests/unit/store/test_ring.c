@@ -162,7 +162,7 @@ static void the_bytes_of_a_batch_are_fixed(void **state)
     struct buf page = BUF_INIT, hex = BUF_INIT;
 
     (void)state;
-    store_batch_set_hard(&batch, (struct store_hard){{.bytes = {0xc1}}, 5, 3, 500});
+    store_batch_set_hard(&batch, (struct store_hard_state){{.bytes = {0xc1}}, 5, 3, 500});
     store_ring_encode(&ring.store, 0x0102030405060708, &batch, &page);
     buf_put_hex(&hex, page.data, strlen(first_block) / 2);
     assert_string_equal(buf_str(&hex), first_block);
@@ -317,7 +317,7 @@ static void an_unneeded_file_has_only_earlier_batches(void **state)
 static void a_batch_that_breaks_a_promise_is_damage(void **state)
 {
     static const struct {
-        struct store_shape before;
+        struct store_log_shape before;
         const char *words;
     } cases[] = {
         {{.hard.term = 3, .last = 1}, "lowers the term"},

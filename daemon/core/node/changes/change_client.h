@@ -26,7 +26,7 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
      * otherwise 0 */
     mono_ms over_at;
     struct peer_change_reply last_reply; /* the leader's last progress report, or its DONE */
-    struct leaving leaving;
+    struct drain_renewal leaving;
 };
 
 struct change_client {

@@ -293,7 +293,7 @@ static int code_of_refusal(int code)
 }
 
 void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why,
-                               struct peer_signs signs)
+                               struct peer_dial_failure signs)
 {
     code = code_of_refusal(code);
     for (uint32_t i = n->tasks.count; i > 0; i--) {

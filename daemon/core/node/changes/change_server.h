@@ -20,7 +20,7 @@ void change_server_turn(struct node *n);
 raft_index change_server_begin_trial(struct node *n);
 /* Refuses the pending additions of a peer to which a connection has failed. */
 void change_server_unreachable(struct node *n, raft_id peer, int code, const char *why,
-                               struct peer_signs signs);
+                               struct peer_dial_failure signs);
 void change_server_handed_over(struct node *n, const struct handover_end *end);
 /* Enumerates the servers that are dialed because they are to be added: sets `id` and `address` for
  * the one at position `number`, counted from 0. Returns false if there are no more. */

@@ -31,12 +31,12 @@ bool leaving_has_lapsed(const struct node *n, const struct peer_change *c)
 
 /* Returns true unless the leader has confirmed that the drain lasts. Only its answer counts,
  * because this node may not have applied the end of the lease yet. */
-bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct leaving *l)
+bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct drain_renewal *l)
 {
     return needs_drain(n, c) && n->now >= l->sure_until;
 }
 
-mono_ms leaving_deadline(const struct node *n, const struct leaving *l)
+mono_ms leaving_deadline(const struct node *n, const struct drain_renewal *l)
 {
     const mono_ms due = l->sent_at + n->config.raft.election_timeout_ms;
 
@@ -45,7 +45,7 @@ mono_ms leaving_deadline(const struct node *n, const struct leaving *l)
 
 /* Renews the lease of the drain. This includes a forced removal, although that has no
  * `drained_at`. */
-void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *l)
+void leaving_renew(struct node *n, const struct peer_change *c, struct drain_renewal *l)
 {
     const uint64_t lease = own_leaving_lease(n->state, leaver_of(c));
     const struct raft_view view = view_of(n);
@@ -69,7 +69,7 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *
 
 /* Records that the drain is safe for a quarter of the lease's remaining time. A TTL lasts at least
  * four election timeouts, and a leader works on a request for three. */
-void leaving_on_reply(const struct node *n, struct leaving *l, const struct peer_leases *reply)
+void leaving_on_reply(const struct node *n, struct drain_renewal *l, const struct peer_leases *reply)
 {
     if (reply->process == n->config.process && reply->count && reply->items[0].seq == l->seq &&
         l->open_since) {

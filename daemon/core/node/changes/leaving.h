@@ -10,7 +10,7 @@
 
 struct node;
 
-struct leaving {  /* the renewals of a drain's lease; starts zeroed */
+struct drain_renewal {  /* the renewals of a drain's lease; starts zeroed */
     uint64_t seq; /* these three describe the last renewal that was sent */
     raft_term term;
     mono_ms sent_at;
@@ -22,11 +22,11 @@ struct leaving {  /* the renewals of a drain's lease; starts zeroed */
  * if the drain is not confirmed to last. Both return false for a change without `drained_at`, and
  * once the member is removed. */
 bool leaving_has_lapsed(const struct node *n, const struct peer_change *c);
-bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct leaving *l);
+bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct drain_renewal *l);
 
 /* Renews the lease that keeps the leaving member drained, if that is due. */
-void leaving_renew(struct node *n, const struct peer_change *c, struct leaving *l);
-void leaving_on_reply(const struct node *n, struct leaving *l, const struct peer_leases *reply);
-mono_ms leaving_deadline(const struct node *n, const struct leaving *l);
+void leaving_renew(struct node *n, const struct peer_change *c, struct drain_renewal *l);
+void leaving_on_reply(const struct node *n, struct drain_renewal *l, const struct peer_leases *reply);
+mono_ms leaving_deadline(const struct node *n, const struct drain_renewal *l);
 
 #endif

@@ -25,7 +25,7 @@ void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline)
     n->report.asks =
         mem_grow(n->report.asks, n->report.count, &n->report.capacity, sizeof *n->report.asks);
     n->report.asks[n->report.count++] =
-        (struct node_ask_slot){.token = token, .deadline = deadline};
+        (struct report_waiter){.token = token, .deadline = deadline};
 }
 
 bool report_cancel(struct node *n, uint64_t token)
@@ -157,7 +157,7 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
         }
     }
     for (uint32_t i = 0; i < n->report.count; i++) {
-        const struct node_ask_slot *s = &n->report.asks[i];
+        const struct report_waiter *s = &n->report.asks[i];
         bool answered = s->round && s->round <= p->seq && s->asked == from;
         if (answered) {
             answer(n, s->token, leads ? 0 : -RD_ENO_LEADER);
@@ -210,7 +210,7 @@ static void ask(struct node *n, raft_id leader, raft_term term)
 
     n->report.round += wanted;
     for (uint32_t i = 0; i < n->report.count; i++) {
-        struct node_ask_slot *s = &n->report.asks[i];
+        struct report_waiter *s = &n->report.asks[i];
         if (s->asked == leader && n->now < s->retry_at) {
             continue;
         }
@@ -291,7 +291,7 @@ mono_ms report_deadline(const struct node *n)
     mono_ms deadline = refresh_deadline(n);
 
     for (uint32_t i = 0; i < n->report.count; i++) {
-        const struct node_ask_slot *s = &n->report.asks[i];
+        const struct report_waiter *s = &n->report.asks[i];
         deadline = mono_earlier(s->deadline, deadline);
         peer = s->asked ? known_find(n, s->asked) : NULL;
         if (peer && peer->up && s->retry_at < deadline) {

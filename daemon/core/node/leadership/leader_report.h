@@ -7,7 +7,7 @@
 
 struct node;
 
-struct node_ask_slot { /* a client that waits for a fresh report */
+struct report_waiter { /* a client that waits for a fresh report */
     uint64_t token;
     mono_ms deadline;
     raft_id asked; /* the leader that was asked; 0 if none yet */
@@ -18,7 +18,7 @@ struct node_ask_slot { /* a client that waits for a fresh report */
 };
 
 struct leader_report {
-    struct node_ask_slot *asks;
+    struct report_waiter *asks;
     uint32_t count, capacity;
     uint64_t start;            /* random; the requests of this process have a higher seq */
     uint64_t round;            /* seq of the last request */

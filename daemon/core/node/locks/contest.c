@@ -52,7 +52,7 @@ static struct blob *delete_if_detached(const struct lock_queue_entry *c)
     return delete_if(c, is_detached);
 }
 
-static struct state_op member_put(const struct lock_queue_entry *c, struct own_member *memory)
+static struct state_op member_put(const struct lock_queue_entry *c, struct member_flag_memory *memory)
 {
     const struct candidate_flags says = {.member = c->member,
                                         .key = cursor_over(c->own.bytes, c->own.size),
@@ -70,7 +70,7 @@ struct blob *lock_queue_enter(const struct lock_queue_entry *c, const void *valu
     struct state_op put = own_op(c, STATE_OP_PUT);
     struct blob *first = c->only_candidates ? delete_if_detached(c) : NULL;
     struct state_txn txn;
-    struct own_member flag;
+    struct member_flag_memory flag;
 
     put.value = value;
     put.value_size = (uint32_t)value_size;
@@ -99,7 +99,7 @@ struct blob *lock_queue_enter(const struct lock_queue_entry *c, const void *valu
 struct blob *lock_queue_update_flag(const struct lock_queue_entry *c, const struct state *state)
 {
     const struct candidate_flags known = candidate_flags_find(state, c->lease);
-    struct own_member flag;
+    struct member_flag_memory flag;
     struct state_txn txn;
     const struct state_op put = member_put(c, &flag);
 
@@ -260,7 +260,7 @@ int lock_queue_check(struct lock_queue_entry *c, const struct state *state)
 struct watch *lock_queue_watch(const struct lock_queue_entry *c, const struct state *state, uint64_t token)
 {
     uint8_t end[STATE_KEY_MAX];
-    struct watch_wish wish = {.span = span_of_prefix(c->own.bytes, c->prefix_size, end),
+    struct watch_options wish = {.span = span_of_prefix(c->own.bytes, c->prefix_size, end),
                               .no_puts = c->lease != 0,
                               .is_lock_queue = c->only_candidates,
                               .token = token};

@@ -6,7 +6,7 @@
 
 struct blob *eviction_txn(const struct state_kv *holder)
 {
-    struct own_key key;
+    struct internal_key key;
     struct state_txn txn;
 
     state_txn_init(&txn);
@@ -25,7 +25,7 @@ static bool detect_candidate(void *is_candidate, const struct state_kv *kv)
 
 static void evict_if_candidate(struct state *state, uint64_t lease, struct state_rows *rows)
 {
-    struct own_key key;
+    struct internal_key key;
     const struct state_op put = candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, lease, &key);
     bool is_candidate = false;
 

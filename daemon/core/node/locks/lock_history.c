@@ -187,7 +187,7 @@ bool lock_history_restore(struct lock_history *h, const struct lock_record *reco
 
 /* ---- Changes ---- */
 
-struct event {
+struct history_event {
     const struct state *state;
     const struct state_command *command; /* NULL if the entries were not seen */
     uint64_t at_ms;
@@ -223,7 +223,7 @@ static void set_value(struct lock_change *change, const struct state_kv *holder)
  * are deleted in the same entry as the lease. */
 static bool was_marked(const struct state *state, enum candidate_flag mark, uint64_t lease)
 {
-    struct own_key memory;
+    struct internal_key memory;
     const struct state_op op = candidate_flag_op(STATE_OP_PUT, mark, lease, &memory);
     struct state_kv found;
 
@@ -231,7 +231,7 @@ static bool was_marked(const struct state *state, enum candidate_flag mark, uint
            state_has_deleted(state, op.key, op.key_size);
 }
 
-static void explain_end(const struct lock_record *r, const struct event *e, struct lock_change *out)
+static void explain_end(const struct lock_record *r, const struct history_event *e, struct lock_change *out)
 {
     enum lock_end end = lock_end_of(e->command);
     const struct instance_facts facts = lock_end_facts(e->command);
@@ -301,7 +301,7 @@ static void begin_log(struct lock_record *r, const struct state_kv *holder, uint
     }
 }
 
-static void take_holder(struct lock_record *r, const struct event *e, const struct state_kv *holder)
+static void take_holder(struct lock_record *r, const struct history_event *e, const struct state_kv *holder)
 {
     const struct state_lease *lease = state_lease(e->state, holder->lease);
     const struct candidate_flags marks =
@@ -357,7 +357,7 @@ static void retract_holder(struct lock_change *begin, struct lock_change *end)
                                   .cause = begin->cause};
 }
 
-static void record_change(struct lock_record *r, const struct event *e, const struct state_kv *holder)
+static void record_change(struct lock_record *r, const struct history_event *e, const struct state_kv *holder)
 {
     struct lock_change change = {.at_ms = e->at_ms,
                                  .fence = holder->create_revision,
@@ -413,7 +413,7 @@ static void settle(struct lock_history *h, struct lock_record *r, bool had_log, 
     h->edits++;
 }
 
-static void review(struct lock_history *h, const struct event *e, const uint8_t *name,
+static void review(struct lock_history *h, const struct history_event *e, const uint8_t *name,
                    uint16_t name_size)
 {
     const struct state_lock_queue line = state_lock_queue(e->state, name, name_size);
@@ -498,7 +498,7 @@ void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now
 
 /* ---- Following the state ---- */
 
-static void continue_search(struct lock_history *h, const struct event *e)
+static void continue_search(struct lock_history *h, const struct history_event *e)
 {
     struct lock_search *search = &h->search;
     struct state_lock_queue line;
@@ -536,7 +536,7 @@ static struct lock_record *first_held(struct lock_record *r)
     return r;
 }
 
-static void compare(struct lock_history *h, const struct event *e)
+static void compare(struct lock_history *h, const struct history_event *e)
 {
     uint64_t revision = state_revision(e->state);
 
@@ -556,7 +556,7 @@ static void compare(struct lock_history *h, const struct event *e)
 
 void lock_history_catch_up(struct lock_history *h, const struct state *state, uint64_t now_ms)
 {
-    const struct event e = {.state = state, .at_ms = now_ms};
+    const struct history_event e = {.state = state, .at_ms = now_ms};
     uint64_t revision = state_revision(state);
 
     if (revision > h->revision || (revision == h->revision && !h->is_current)) {
@@ -579,8 +579,8 @@ void lock_history_applied(struct lock_history *h, const struct state *state,
         drop_forgotten(h, state);
     }
     for (uint32_t at = 0; state_changed_lock_queue(state, &at, &name);) {
-        const struct event seen = {state, command, command->time_ms, now_ms};
-        const struct event unseen = {.state = state, .at_ms = command->time_ms};
+        const struct history_event seen = {state, command, command->time_ms, now_ms};
+        const struct history_event unseen = {.state = state, .at_ms = command->time_ms};
 
         review(h, awaits_search(h, name) ? &unseen : &seen, name.data, (uint16_t)name.left);
     }

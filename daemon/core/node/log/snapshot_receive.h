@@ -24,7 +24,7 @@ struct snapshot_receive {
     struct state_rows rows; /* the rows that checkpoint.c has not taken yet */
     struct buf history;     /* the sender's history of key changes */
     /* reads `history` into `state`; NULL while that is not under way */
-    struct saved_taking *taking;
+    struct saved_restore_job *taking;
     bool has_parts; /* checkpoint.c has taken some rows, to be staged */
     /* `last` is not answered yet, so that the sender waits until the disk has caught up */
     bool answer_pending;

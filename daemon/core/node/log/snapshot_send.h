@@ -14,7 +14,7 @@ struct node_piece {
     struct blob *data; /* one reference */
 };
 
-struct node_outgoing { /* the snapshot for one member */
+struct outgoing_snapshot { /* the snapshot for one member */
     raft_id to;
     bool begun;
     bool all_sent;
@@ -44,7 +44,7 @@ struct node_outgoing { /* the snapshot for one member */
 
 struct snapshot_send {
     struct node_source source;
-    struct node_outgoing *items;
+    struct outgoing_snapshot *items;
     uint32_t count, capacity;
 };
 

@@ -9,7 +9,7 @@ enum {
     ENTRY_BYTES = 64, /* about the size of an entry on disk without its payload */
 };
 
-static struct node_segment *segment_at(struct trim *t, uint32_t number)
+static struct log_segment *segment_at(struct trim *t, uint32_t number)
 {
     return &t->segments[(t->head + number) & (t->capacity - 1)];
 }
@@ -17,7 +17,7 @@ static struct node_segment *segment_at(struct trim *t, uint32_t number)
 static void grow(struct trim *t)
 {
     uint32_t capacity = t->capacity ? t->capacity * 2 : 2 * KEEP_SEGMENTS;
-    struct node_segment *segments = mem_alloc(capacity * sizeof *segments);
+    struct log_segment *segments = mem_alloc(capacity * sizeof *segments);
 
     for (uint32_t i = 0; i < t->count; i++) {
         segments[i] = *segment_at(t, i);
@@ -28,7 +28,7 @@ static void grow(struct trim *t)
     t->head = 0;
 }
 
-static bool is_full(const struct node *n, const struct node_segment *s)
+static bool is_full(const struct node *n, const struct log_segment *s)
 {
     return s->entries > n->config.log_keep_entries / KEEP_SEGMENTS ||
            s->bytes > n->config.log_keep_bytes / KEEP_SEGMENTS;
@@ -46,9 +46,9 @@ void trim_count(struct node *n, const struct raft_entry *e)
         if (t->count == t->capacity) {
             grow(t);
         }
-        *segment_at(t, t->count++) = (struct node_segment){0};
+        *segment_at(t, t->count++) = (struct log_segment){0};
     }
-    struct node_segment *s = segment_at(t, t->count - 1);
+    struct log_segment *s = segment_at(t, t->count - 1);
     s->last = e->index;
     s->entries++;
     s->bytes += bytes;
@@ -58,7 +58,7 @@ void trim_count(struct node *n, const struct raft_entry *e)
 
 static void drop(struct trim *t, uint32_t number)
 {
-    const struct node_segment *s = segment_at(t, number);
+    const struct log_segment *s = segment_at(t, number);
 
     t->entries -= s->entries;
     t->bytes -= s->bytes;
@@ -99,7 +99,7 @@ static raft_index limit(const struct node *n)
 
 /* Returns true if the oldest segment is kept for a member that still lacks it. A member that
  * restarts should find its next entries, because a snapshot ends its history. */
-static bool waits_for_member(const struct node *n, const struct node_segment *oldest)
+static bool waits_for_member(const struct node *n, const struct log_segment *oldest)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     uint64_t most = n->config.log_keep_entries + n->config.log_away_entries;
@@ -118,7 +118,7 @@ static bool waits_for_member(const struct node *n, const struct node_segment *ol
 
 /* Returns true if the oldest segment can be trimmed because the others hold enough. On a low disk
  * they always do, because deleted entries free pages for new ones. */
-static bool is_spare(const struct node *n, const struct node_segment *oldest)
+static bool is_spare(const struct node *n, const struct log_segment *oldest)
 {
     const struct trim *t = &n->trim;
 
@@ -162,7 +162,7 @@ void trim_turn(struct node *n)
     raft_index most = t->count > 0 ? limit(n) : 0;
 
     while (t->count > 0) {
-        const struct node_segment *s = segment_at(t, 0);
+        const struct log_segment *s = segment_at(t, 0);
         if (!is_spare(n, s) || s->last > most) {
             break;
         }

@@ -6,13 +6,13 @@
 
 struct node;
 
-struct node_segment { /* consecutive applied entries */
+struct log_segment { /* consecutive applied entries */
     raft_index last;
     uint64_t entries, bytes;
 };
 
 struct trim {
-    struct node_segment *segments; /* a ring, oldest first */
+    struct log_segment *segments; /* a ring, oldest first */
     uint32_t head, count, capacity;
     uint64_t entries, bytes; /* the totals of all segments */
     raft_index damaged;      /* see node_drop_damaged(); 0: none */

@@ -273,7 +273,7 @@ static void add_moved_members(const struct node *n, struct peer_hello *hello, bo
         const struct raft_member *member = &m->members[i];
         const char *address = own_found(n, member);
         if (address[0] && (strcmp(address, next_address(n, member)) == 0) == for_membership) {
-            struct peer_found *found = &hello->found[hello->found_count++];
+            struct peer_moved_member *found = &hello->found[hello->found_count++];
             found->id = member->id;
             (void)snprintf(found->address, sizeof found->address, "%s", address);
         }

@@ -26,7 +26,7 @@ struct node_address { /* which address is dialed for one member or founder */
     bool is_unresolved;    /* the last failed dial could not resolve its name */
 };
 
-struct addresses {
+struct dial_table {
     struct node_address items[NODE_ADDRESSES_MAX];
     uint32_t count;
     raft_index index; /* of the membership that was compared last */

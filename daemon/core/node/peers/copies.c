@@ -52,7 +52,7 @@ void copies_link_up(struct node *n, const struct peer_hello *hello)
     at = at < NODE_ADDRESSES_MAX ? at : unlisted_row(n);
     c->edits += at == c->count || c->rows[at].process != hello->process;
     c->count += at == c->count;
-    c->rows[at] = (struct original){hello->id, hello->store, hello->incarnation, hello->process,
+    c->rows[at] = (struct original_process){hello->id, hello->store, hello->incarnation, hello->process,
                                     said_by(hello)};
 }
 
@@ -67,10 +67,10 @@ static const struct raft_member *member_of(const struct node *n, const struct pe
 /* Returns the other process with the same data directory whose place the sender would take, or
  * NULL. Also returns NULL if the sender has a later membership than ours, which may have given it
  * that place, and which only the sender may be able to bring us. */
-static const struct original *displaced_by(const struct node *n, const struct peer_hello *hello)
+static const struct original_process *displaced_by(const struct node *n, const struct peer_hello *hello)
 {
     const uint32_t at = row_of(&n->copies, hello->id);
-    const struct original *o = at < n->copies.count ? &n->copies.rows[at] : NULL;
+    const struct original_process *o = at < n->copies.count ? &n->copies.rows[at] : NULL;
 
     if (!o || o->process == hello->process || !uuid_equal(&o->store, &hello->store)) {
         return NULL;
@@ -79,7 +79,7 @@ static const struct original *displaced_by(const struct node *n, const struct pe
     return member_of(n, hello) && !is_ahead ? o : NULL;
 }
 
-static bool claims_move(const struct node *n, const struct original *o,
+static bool claims_move(const struct node *n, const struct original_process *o,
                         const struct peer_hello *hello)
 {
     return said_by(hello) != o->said && strcmp(hello->address, known_address(n, hello->id)) != 0;
@@ -87,7 +87,7 @@ static bool claims_move(const struct node *n, const struct original *o,
 
 static bool has_missed_a_start(const struct node *n, const struct peer_hello *hello)
 {
-    const struct original *o = displaced_by(n, hello);
+    const struct original_process *o = displaced_by(n, hello);
 
     return o && claims_move(n, o, hello) && hello->incarnation <= o->incarnation;
 }
@@ -137,7 +137,7 @@ static bool is_only_voter(const struct raft_membership *m, raft_id id)
 bool copies_awaits_link(const struct node *n, raft_id id)
 {
     const struct peer_hello *hello = node_peer_hello(n, id);
-    const struct original *o = hello ? displaced_by(n, hello) : NULL;
+    const struct original_process *o = hello ? displaced_by(n, hello) : NULL;
 
     return o && (is_only_voter(raft_membership(n->raft), id) || claims_move(n, o, hello));
 }
@@ -147,7 +147,7 @@ bool copies_awaits_link(const struct node *n, raft_id id)
 void node_peer_mute(struct node *n, raft_id peer)
 {
     const struct peer_hello *hello = node_peer_hello(n, peer);
-    const struct original *o = hello ? displaced_by(n, hello) : NULL;
+    const struct original_process *o = hello ? displaced_by(n, hello) : NULL;
 
     if (o && claims_move(n, o, hello) && dials(n, peer, known_address(n, peer))) {
         address_lost(n, peer);
@@ -214,7 +214,7 @@ void node_save_copies(const struct node *n, struct buf *out)
 
     buf_put_u64(out, c->refused_at);
     buf_put_u8(out, (uint8_t)c->count);
-    for (const struct original *o = c->rows; o < c->rows + c->count; o++) {
+    for (const struct original_process *o = c->rows; o < c->rows + c->count; o++) {
         buf_put_u32(out, o->id);
         buf_put(out, o->store.bytes, sizeof o->store.bytes);
         buf_put_u64(out, o->incarnation);
@@ -231,7 +231,7 @@ bool node_restore_copies(struct node *n, const void *data, size_t size)
     const uint32_t count = cursor_u8(&c);
 
     for (uint32_t i = 0; i < count && i < NODE_ADDRESSES_MAX; i++) {
-        struct original *o = &read.rows[read.count];
+        struct original_process *o = &read.rows[read.count];
 
         o->id = cursor_u32(&c);
         cursor_copy(&c, &o->store, sizeof o->store);

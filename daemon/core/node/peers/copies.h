@@ -5,7 +5,7 @@
 
 #include "core/node/peers/address.h"
 
-struct original { /* the last process of a member that our link has reached */
+struct original_process { /* the last process of a member that our link has reached */
     raft_id id;
     struct uuid store;
     uint64_t incarnation, process;
@@ -13,7 +13,7 @@ struct original { /* the last process of a member that our link has reached */
 };
 
 struct copies {
-    struct original rows[NODE_ADDRESSES_MAX];
+    struct original_process rows[NODE_ADDRESSES_MAX];
     uint32_t count;
     /* index of our membership when we were refused as a copy; 0 if we were not */
     raft_index refused_at;

@@ -21,7 +21,7 @@ bool lost_by_recovery(const struct node *n, const struct raft_tombstone *gone)
 }
 
 /* Returns the row of this id, or else the row whose last dial is the oldest. */
-static struct lost_member *row_for(struct lost *l, raft_id id)
+static struct lost_member *row_for(struct lost_members *l, raft_id id)
 {
     struct lost_member *oldest = l->rows;
 

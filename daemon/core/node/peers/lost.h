@@ -19,7 +19,7 @@ struct lost_member {
     mono_ms first, last; /* times of the first and last of its consecutive dials */
 };
 
-struct lost {
+struct lost_members {
     struct lost_member rows[RAFT_MEMBERS_MAX];
 };
 

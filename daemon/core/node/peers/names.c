@@ -17,7 +17,7 @@ static bool belongs_to(const struct member_name *row, const struct raft_member *
 }
 
 /* Returns the position of the member's row, or t->count if it has none. */
-static uint32_t place_of(const struct names *t, const struct raft_member *member)
+static uint32_t place_of(const struct name_table *t, const struct raft_member *member)
 {
     uint32_t i = 0;
 
@@ -27,7 +27,7 @@ static uint32_t place_of(const struct names *t, const struct raft_member *member
     return i;
 }
 
-static const struct peer_name *name_of(const struct names *t, const struct raft_member *member)
+static const struct peer_name *name_of(const struct name_table *t, const struct raft_member *member)
 {
     uint32_t at = place_of(t, member);
 
@@ -52,7 +52,7 @@ static raft_index removed_at(const struct node *n, const struct member_name *row
                : 0;
 }
 
-static void forget(struct names *t, struct member_name *row)
+static void forget(struct name_table *t, struct member_name *row)
 {
     *row = t->rows[--t->count];
     t->edits++;
@@ -90,7 +90,7 @@ static bool is_same_name(const struct peer_name *a, const struct peer_name *b)
 
 static void enter(struct node *n, const struct raft_member *member, struct peer_name name)
 {
-    struct names *t = &n->names;
+    struct name_table *t = &n->names;
 
     if (name.text[0] && place_of(t, member) == NAMES_MAX) {
         forget_earliest_removed(n);
@@ -128,7 +128,7 @@ static void keep_invited_names(struct node *n)
 /* Drops the rows of nodes that are not members and have no tombstone. */
 static void forget_strangers(struct node *n)
 {
-    struct names *t = &n->names;
+    struct name_table *t = &n->names;
 
     for (uint32_t i = t->count; i > 0; i--) {
         struct member_name *row = &t->rows[i - 1];
@@ -150,7 +150,7 @@ static const struct node_peer *peer_of(const struct node *n, const struct raft_m
     return peer && uuid_equal(&peer->hello.store, &member->store) ? peer : NULL;
 }
 
-static bool is_newer(const struct names *t, const struct raft_member *member,
+static bool is_newer(const struct name_table *t, const struct raft_member *member,
                      const struct peer_name *name)
 {
     const struct peer_name *known = name_of(t, member);
@@ -319,7 +319,7 @@ void names_reason_text(struct node *n, const struct raft_reason *reason, char *t
     (void)snprintf(text, size, "%s", buf_str(&n->scratch));
 }
 
-void node_former_members(const struct node *n, struct node_formers *out)
+void node_former_members(const struct node *n, struct node_former_list *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 

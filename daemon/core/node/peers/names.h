@@ -28,7 +28,7 @@ struct member_name {
 
 enum { NAMES_MAX = 2 * RAFT_MEMBERS_MAX }; /* the membership in force, and the committed one */
 
-struct names {
+struct name_table {
     struct member_name rows[NAMES_MAX];
     uint32_t count;
     struct peer_site site; /* of this node */

@@ -69,9 +69,9 @@ void promises_record(struct node *n, const struct raft_msg *m)
     if (m->type != RAFT_MSG_APPEND && index > view.last) {
         index = 0; /* ignore it: we have not sent that entry */
     }
-    struct peer_memory *seen = &peer->seen;
+    struct peer_promises *seen = &peer->seen;
     if (m->term > seen->term) {
-        *seen = (struct peer_memory){.term = m->term};
+        *seen = (struct peer_promises){.term = m->term};
     }
     raft_term log_term = acknowledged_term(n, &view, m);
     seen->process = peer->hello.process;
@@ -83,7 +83,7 @@ void promises_record(struct node *n, const struct raft_msg *m)
 void promises_meet(struct node *n, struct node_peer *peer, const struct peer_hello *hello)
 {
     if (peer->hello.id != hello->id || !uuid_equal(&peer->hello.store, &hello->store)) {
-        peer->seen = (struct peer_memory){0};
+        peer->seen = (struct peer_promises){0};
     } else if (peer->seen.term > 0) {
         n->promises.met++;
         n->out.hello_first = true;
@@ -101,7 +101,7 @@ void promises_fill_binding(const struct node *n, struct peer_binding *binding)
 
 /* ---- Checking this node's own promises ---- */
 
-static bool is_lost(const struct raft_view *found, const struct peer_memory *seen, raft_id by)
+static bool is_lost(const struct raft_view *found, const struct peer_promises *seen, raft_id by)
 {
     if (found->term != seen->term) {
         return found->term < seen->term;
@@ -112,7 +112,7 @@ static bool is_lost(const struct raft_view *found, const struct peer_memory *see
 
 /* Returns true if the remembered promises are further ahead than any store can be. Then the other
  * node's memory is wrong, and not our data (raft_believes()). */
-static bool is_absurd(const struct raft_view *found, const struct peer_memory *seen)
+static bool is_absurd(const struct raft_view *found, const struct peer_promises *seen)
 {
     return seen->term > found->term + RAFT_AHEAD_MAX ||
            seen->log_term > found->term + RAFT_AHEAD_MAX ||

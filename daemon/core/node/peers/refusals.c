@@ -235,7 +235,7 @@ enum { GRACE_MS = 3000 };
 
 /* Records the conflict. Of several nodes, the lowest id stays named while the conflict continues,
  * so that the report does not change. */
-void refusals_record_conflict(const struct node *n, struct conflict *c, raft_id peer)
+void refusals_record_conflict(const struct node *n, struct cluster_conflict *c, raft_id peer)
 {
     if (peer > c->peer && n->now + GRACE_MS < c->until) {
         return;
@@ -246,7 +246,7 @@ void refusals_record_conflict(const struct node *n, struct conflict *c, raft_id 
 
 void node_called(struct node *n, const char *host)
 {
-    struct calls_of_strangers *c = &n->refusals.calls;
+    struct foreign_dials *c = &n->refusals.calls;
 
     c->first = n->now < c->until ? c->first : n->now;
     c->last = n->now;
@@ -266,7 +266,7 @@ const char *refusals_caller(const struct node *n, mono_ms now)
 static bool has_displaced_member(const struct node *n, mono_ms now)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    const struct calls_of_strangers *c = &n->refusals.calls;
+    const struct foreign_dials *c = &n->refusals.calls;
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (m->members[i].role == RAFT_VOTER && m->members[i].id != n->config.raft.id) {
@@ -311,7 +311,7 @@ static const char *survivor_text(const struct node *n, raft_id id)
 
 bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size)
 {
-    const struct conflict *estranged = &n->refusals.estranged;
+    const struct cluster_conflict *estranged = &n->refusals.estranged;
     raft_id survivor = any_survivor(n, now);
     size_t used = strlen(text);
     const char *before = used ? "; " : "";

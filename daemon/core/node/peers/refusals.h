@@ -24,12 +24,12 @@ struct failed_dial { /* the last attempt to connect to a node, if no hello has c
     char why[PEER_WHY_SIZE];
 };
 
-struct conflict { /* contact with a node of another cluster */
+struct cluster_conflict { /* contact with a node of another cluster */
     raft_id peer;
     mono_ms until;
 };
 
-struct calls_of_strangers { /* the dials of a cluster that this node is not in */
+struct foreign_dials { /* the dials of a cluster that this node is not in */
     char host[48];          /* the host of the last dial */
     mono_ms first, last;    /* times of the first and last of the consecutive dials */
     mono_ms until;
@@ -43,9 +43,9 @@ struct refusals {
     mono_ms first_proof, last_proof;
     /* a node that dials this one as a member of an earlier cluster, or that `recover` has split
      * from ours */
-    struct conflict survivor;
-    struct conflict estranged; /* a member at whose address another cluster answers */
-    struct calls_of_strangers calls;
+    struct cluster_conflict survivor;
+    struct cluster_conflict estranged; /* a member at whose address another cluster answers */
+    struct foreign_dials calls;
     struct failed_dial *dials;
     uint32_t dials_count, dials_capacity;
 };
@@ -79,7 +79,7 @@ raft_id refusals_witness(const struct node *n);
 bool refusals_reason(const struct node *n, const char *before, char *text, size_t size);
 /* Records that a dial has shown `peer` to be in another cluster. The conflict expires when the
  * dials stop. */
-void refusals_record_conflict(const struct node *n, struct conflict *c, raft_id peer);
+void refusals_record_conflict(const struct node *n, struct cluster_conflict *c, raft_id peer);
 /* Returns the host from which a member of another cluster has just dialed, or NULL. */
 const char *refusals_caller(const struct node *n, mono_ms now);
 /* Returns the node of a second cluster with which this node has recently had contact, or 0. */

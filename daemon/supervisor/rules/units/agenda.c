@@ -31,7 +31,7 @@ void unit_machine_configure(struct unit_machine *a, const struct unit_machine_se
 
 /* Handles a command from raftctl to start, stop or kill the units. If the gate has not opened since
  * the units were last proven down, a stop is confirmed at once. */
-static void on_command(const struct turn *x)
+static void on_command(const struct unit_step *x)
 {
     const enum unit_machine_command command = x->in->command;
 
@@ -50,14 +50,14 @@ static void on_command(const struct turn *x)
     }
 }
 
-static void on_polled(const struct turn *x)
+static void on_polled(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 
     if (!a->is_polling) {
         return;
     }
-    const struct slot *missing = x->in->has_failed ? NULL : unit_group_read(x->t, x->in->text);
+    const struct unit_slot *missing = x->in->has_failed ? NULL : unit_group_read(x->t, x->in->text);
     a->is_polling = false;
     a->silence[0] = 0;
     if (!x->in->has_failed) {
@@ -78,7 +78,7 @@ static void on_polled(const struct turn *x)
     }
 }
 
-static void on_acted(const struct turn *x)
+static void on_acted(const struct unit_step *x)
 {
     const enum unit_action action = x->a->action;
 
@@ -95,14 +95,14 @@ static void on_acted(const struct turn *x)
     }
 }
 
-static void on_reloaded(const struct turn *x)
+static void on_reloaded(const struct unit_step *x)
 {
     discovery_restart(x, true);
 }
 
 /* Reports a failure and stops the units, after the gates were closed without a command. raftctl may
  * be frozen, and the guardian kills the services, but cannot stop a mount (U5). */
-static void on_sealed(const struct turn *x)
+static void on_sealed(const struct unit_step *x)
 {
     rd_assert(unit_machine_is_gate_open(x->a));
     (void)turn_report(x, UNIT_REPORT_FAILED, UNIT_WHY_KILLED "%s",
@@ -110,7 +110,7 @@ static void on_sealed(const struct turn *x)
     stop_begin(x, 0, true);
 }
 
-static void on_timer(const struct turn *x)
+static void on_timer(const struct unit_step *x)
 {
     if (x->now >= x->a->discovery.at + DISCOVERY_MS && x->a->phase != UNIT_PHASE_STOPPING &&
         !x->a->is_polling) {
@@ -137,7 +137,7 @@ static mono_ms next_poll_at(const struct unit_machine *a)
 /* Returns true if the next poll has to include this guarded unit. A query about a unit that is not
  * loaded costs systemd milliseconds. So a companion whose state is steady is left to the periodic
  * discovery, and to its control group. */
-static bool matters(const struct unit_machine *a, const struct slot *s)
+static bool matters(const struct unit_machine *a, const struct unit_slot *s)
 {
     if (a->phase == UNIT_PHASE_STOPPING || s->may_run || s->is_passing) {
         return true;
@@ -148,7 +148,7 @@ static bool matters(const struct unit_machine *a, const struct slot *s)
                               (!shows_in_its_group || may_be_skipped || hold_watches(&a->group, s)));
 }
 
-static void start_poll(const struct turn *x)
+static void start_poll(const struct unit_step *x)
 {
     if (x->now < next_poll_at(x->a)) {
         return;
@@ -164,14 +164,14 @@ static void start_poll(const struct turn *x)
 void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_event *in,
                  struct unit_actions *out)
 {
-    static void (*const takers[])(const struct turn *) = {
+    static void (*const takers[])(const struct unit_step *) = {
         [UNIT_EVENT_TIMER] = on_timer,   [UNIT_EVENT_COMMAND] = on_command,     [UNIT_EVENT_POLLED] = on_polled,
         [UNIT_EVENT_ACTED] = on_acted,   [UNIT_EVENT_RELOADED] = on_reloaded, [UNIT_EVENT_SEALED] = on_sealed,
         [UNIT_EVENT_PAUSED] = hold_pause};
-    static void (*const works[])(const struct turn *) = {[UNIT_PHASE_STANDBY] = standby_work,
+    static void (*const works[])(const struct unit_step *) = {[UNIT_PHASE_STANDBY] = standby_work,
                                                          [UNIT_PHASE_HOLDING] = hold_work,
                                                          [UNIT_PHASE_STOPPING] = stop_work};
-    const struct turn x = {.a = a, .t = &a->group, .now = now, .in = in, .out = out};
+    const struct unit_step x = {.a = a, .t = &a->group, .now = now, .in = in, .out = out};
     const enum unit_machine_phase phase = a->phase;
 
     out->count = 0;

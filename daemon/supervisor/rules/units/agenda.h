@@ -100,7 +100,7 @@ struct unit_event {
     bool has_failed;
     bool has_changed; /* UNIT_ACTION_WRITE_GATES: systemd has to read the gates again */
     bool is_foreign;  /* UNIT_ACTION_WRITE_GATES has failed, because another lock has a unit */
-    const struct installation_sight *sight; /* if unit_machine_needs_package_state(); otherwise NULL */
+    const struct package_state *sight; /* if unit_machine_needs_package_state(); otherwise NULL */
 };
 
 struct unit_machine_settings {
@@ -156,7 +156,7 @@ struct unit_machine { /* read-only outside this directory */
         bool is_evaluated; /* the round is evaluated, and the next poll begins another one */
         mono_ms kill_at, sweep_at, handlers_at;
         mono_ms resists_since;    /* time of the first round that left a unit running; or 0 */
-        const struct slot *mount; /* the mount that is busy */
+        const struct unit_slot *mount; /* the mount that is busy */
         mono_ms busy_since;
         char users[UNIT_WHY_SIZE];
     } stop;

@@ -1,17 +1,17 @@
 #include "supervisor/rules/units/healing.h"
 
-void healing_arm(struct healing *h)
+void healing_arm(struct reset_timer *h)
 {
     h->killed_at = 0;
     h->is_armed = true;
 }
 
-void healing_disarm(struct healing *h)
+void healing_disarm(struct reset_timer *h)
 {
     h->is_armed = false;
 }
 
-bool healing_take_kill(struct healing *h, mono_ms now)
+bool healing_take_kill(struct reset_timer *h, mono_ms now)
 {
     const bool is_due = now >= healing_reset_at(h, now);
 
@@ -21,7 +21,7 @@ bool healing_take_kill(struct healing *h, mono_ms now)
     return is_due;
 }
 
-mono_ms healing_reset_at(const struct healing *h, mono_ms kill_at)
+mono_ms healing_reset_at(const struct reset_timer *h, mono_ms kill_at)
 {
     const uint64_t after_ms = h->after_ms; /* a reload may change it meanwhile */
 

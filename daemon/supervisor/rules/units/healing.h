@@ -7,21 +7,21 @@
 
 #include "base/mono.h"
 
-struct healing {
+struct reset_timer {
     uint64_t after_ms; /* from the first SIGKILL to the reset; 0 for never */
     bool is_armed;     /* units may have started under a claim, and are not proven down */
     mono_ms killed_at; /* the first SIGKILL since then; 0 if there was none */
 };
 
-void healing_arm(struct healing *h);
-void healing_disarm(struct healing *h);
+void healing_arm(struct reset_timer *h);
+void healing_disarm(struct reset_timer *h);
 
 /* Records a SIGKILL of the units, and returns true if the host has to reset now. The timer then
  * restarts, in case the reset fails. */
-bool healing_take_kill(struct healing *h, mono_ms now);
+bool healing_take_kill(struct reset_timer *h, mono_ms now);
 
 /* Returns the time at which the host resets if the first SIGKILL comes by `kill_at`, or UINT64_MAX
  * for never. */
-mono_ms healing_reset_at(const struct healing *h, mono_ms kill_at);
+mono_ms healing_reset_at(const struct reset_timer *h, mono_ms kill_at);
 
 #endif

@@ -6,7 +6,7 @@
 
 enum { ATTEMPTS_MAX = 5 };
 
-void hold_begin(const struct turn *x)
+void hold_begin(const struct unit_step *x)
 {
     turn_enter(x, UNIT_PHASE_HOLDING);
     x->a->hold = (struct unit_hold_state){.is_paused = x->in->is_paused};
@@ -18,7 +18,7 @@ void hold_begin(const struct turn *x)
 
 /* Handles the start or end of a pause of the lock. After a pause the start begins anew, except that
  * the gate is already open, and jobs count as started. A failure from before the pause remains. */
-void hold_pause(const struct turn *x)
+void hold_pause(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 
@@ -46,7 +46,7 @@ void hold_pause(const struct turn *x)
 
 /* ---- The start ---- */
 
-static void end_start(const struct turn *x)
+static void end_start(const struct unit_step *x)
 {
     x->a->hold.attempts = 0;
     UNIT_GROUP_EACH (x->t, s) {
@@ -58,7 +58,7 @@ static void end_start(const struct turn *x)
 /* Flags the units whose start has to be repeated: those that are down, and need a daemon that has
  * restarted since they last ran. Their gate may have skipped their start, and systemd soon forgets
  * why a unit is down (U16). */
-static void find_skipped_starts(const struct turn *x)
+static void find_skipped_starts(const struct unit_step *x)
 {
     UNIT_GROUP_EACH (x->t, s) {
         const struct unit *u = &s->unit;
@@ -90,7 +90,7 @@ static bool awaits_daemons(const struct unit_group *t)
 }
 
 /* Records the result of `systemctl start`. A failure is evaluated only after the next poll. */
-static void take_start(const struct turn *x)
+static void take_start(const struct unit_step *x)
 {
     struct unit_hold_state *h = &x->a->hold;
     /* the start is not from before a pause */
@@ -123,7 +123,7 @@ static bool may_still_start(const struct unit_hold_state *h, const struct unit *
 
 /* Decides after a failed start whether to retry or give up. Only a named unit fails the holder; a
  * companion may fail, as it may at a boot. */
-static void evaluate_failed_start(const struct turn *x)
+static void evaluate_failed_start(const struct unit_step *x)
 {
     struct unit_hold_state *h = &x->a->hold;
 
@@ -138,7 +138,7 @@ static void evaluate_failed_start(const struct turn *x)
     h->failure[0] = 0;
 }
 
-void hold_take(const struct turn *x, enum unit_action action)
+void hold_take(const struct unit_step *x, enum unit_action action)
 {
     if (action == UNIT_ACTION_START || action == UNIT_ACTION_LAUNCH) {
         take_start(x);
@@ -149,7 +149,7 @@ void hold_take(const struct turn *x, enum unit_action action)
 
 /* Begins `systemctl reset-failed` for the failed units, because a unit may have reached its limit
  * of starts. */
-static void reset_failed(const struct turn *x)
+static void reset_failed(const struct unit_step *x)
 {
     bool has_any = false;
 
@@ -166,7 +166,7 @@ static void reset_failed(const struct turn *x)
 
 /* Takes the next step of the start, and returns true when all units were started. The gate opens
  * only after systemd has answered, because a systemd that hangs could not prove a stop. */
-static bool start_next(const struct turn *x)
+static bool start_next(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 
@@ -182,7 +182,7 @@ static bool start_next(const struct turn *x)
         a->group.is_open = true;
         turn_act(x, UNIT_ACTION_OPEN_GATES);
     }
-    const struct slot *first =
+    const struct unit_slot *first =
         a->action || a->hold.is_paused ? NULL : order_pick_start(x->t, a->hold.is_up);
     char why[UNIT_WHY_SIZE];
     if (first && awaits_daemons(x->t)) {
@@ -207,11 +207,11 @@ static bool start_next(const struct turn *x)
     return !a->action;
 }
 
-static void check_start_timeout(const struct turn *x)
+static void check_start_timeout(const struct unit_step *x)
 {
     const struct unit_machine *a = x->a;
     const uint64_t limit_ms = a->settings.start_ms;
-    const struct slot *late = x->t->slots;
+    const struct unit_slot *late = x->t->slots;
 
     while (late->is_started && unit_group_is_named(x->t, late + 1)) {
         late++;
@@ -230,7 +230,7 @@ static void check_start_timeout(const struct turn *x)
 /* Returns true if `s` is a daemon that is part of a named unit without a process of its own, such
  * as postgresql.service. Such a unit works only if its parts do: the services that end with it, and
  * that it starts or that are enabled as PartOf= it. */
-static bool is_part(const struct unit_group *t, const struct slot *s, bool is_paused)
+static bool is_part(const struct unit_group *t, const struct unit_slot *s, bool is_paused)
 {
     UNIT_GROUP_EACH (t, whole) {
         const unsigned relations = unit_group_relation(t, s, whole);
@@ -245,14 +245,14 @@ static bool is_part(const struct unit_group *t, const struct slot *s, bool is_pa
     return false;
 }
 
-bool hold_watches(const struct unit_group *t, const struct slot *companion)
+bool hold_watches(const struct unit_group *t, const struct unit_slot *companion)
 {
     return is_part(t, companion, false) || unit_group_is_triggered(t, companion, "");
 }
 
 /* Returns true if an active socket, automount or named trigger starts the unit on demand. Its
  * clients then do not notice whether it is running. */
-static bool is_on_demand(const struct unit_group *t, const struct slot *s)
+static bool is_on_demand(const struct unit_group *t, const struct unit_slot *s)
 {
     UNIT_GROUP_EACH (t, trigger) {
         const struct unit *u = &trigger->unit;
@@ -268,7 +268,7 @@ static bool is_on_demand(const struct unit_group *t, const struct slot *s)
 
 /* Returns true if the holder's health depends on this unit now. It never depends on a job, which
  * may fail, and runs again at its next time. */
-static bool is_watched(const struct turn *x, const struct slot *s)
+static bool is_watched(const struct unit_step *x, const struct unit_slot *s)
 {
     const struct unit_group *t = x->t;
     const bool is_paused = x->a->hold.is_paused;
@@ -287,13 +287,13 @@ static bool is_watched(const struct turn *x, const struct slot *s)
 
 /* Evaluates all watched units, and returns the worst status. Only a unit's state shows whether it
  * works, because a start with a false condition also succeeds. */
-static struct unit_health_status evaluate_units(const struct turn *x)
+static struct unit_health_status evaluate_units(const struct unit_step *x)
 {
     struct unit_health_status worst = {0}, status;
     bool restarts = false;
 
     UNIT_GROUP_EACH (x->t, s) {
-        const struct life_rules rules = {.start_ms = x->a->settings.start_ms,
+        const struct unit_health_rules rules = {.start_ms = x->a->settings.start_ms,
                                          .stop_ms = x->a->settings.grace_ms,
                                          .seen_at = x->a->seen_at,
                                          .is_on_demand = is_on_demand(x->t, s),
@@ -317,7 +317,7 @@ static struct unit_health_status evaluate_units(const struct turn *x)
     return worst;
 }
 
-static void report(const struct turn *x, const struct unit_health_status *v, bool is_started)
+static void report(const struct unit_step *x, const struct unit_health_status *v, bool is_started)
 {
     struct unit_hold_state *h = &x->a->hold;
 
@@ -343,7 +343,7 @@ static void report(const struct turn *x, const struct unit_health_status *v, boo
 
 /* Reports the units' status while the lock is paused. No failure ends the claim then, but raftd
  * gets its reason, so that no view says that the service works. */
-static void report_in_pause(const struct turn *x)
+static void report_in_pause(const struct unit_step *x)
 {
     x->a->hold.is_up = true;
     const struct unit_health_status status = evaluate_units(x);
@@ -354,7 +354,7 @@ static void report_in_pause(const struct turn *x)
 /* Does a holder's work after each event: starts the units, and reports their status. A systemd that
  * does not answer is no failure while the services have processes, because they may well work, and
  * could not be stopped. */
-void hold_work(const struct turn *x)
+void hold_work(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 

@@ -9,7 +9,7 @@ static bool is_of_any_package(enum installation_kind kind)
     return kind == INSTALLATION_OF_OTHERS || kind == INSTALLATION_OF_UNKNOWN;
 }
 
-void installation_follow(struct installation *i, const struct installation_sight *sight,
+void installation_follow(struct installation *i, const struct package_state *sight,
                          mono_ms now)
 {
     if (!sight->kind && i->sight.kind == INSTALLATION_OF_UNKNOWN && now < i->seen_at + GAP_MS) {
@@ -31,7 +31,7 @@ void installation_record_stop(struct installation *i)
 
 bool installation_forbids(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE])
 {
-    const struct installation_sight *s = &i->sight;
+    const struct package_state *s = &i->sight;
 
     if (s->kind == INSTALLATION_BROKEN) {
         step_print(why, UNIT_WHY_SIZE, "%s has left %s half installed. Install that package again",

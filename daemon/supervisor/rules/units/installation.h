@@ -21,19 +21,19 @@ enum installation_kind { /* if several apply, the highest value wins */
                          INSTALLATION_BROKEN, /* a package of the units was left half installed */
 };
 
-struct installation_sight {
+struct package_state {
     enum installation_kind kind;
     const char *manager; /* the package manager's name; a constant */
     char package[96];
 };
 
 struct installation {
-    struct installation_sight sight;
+    struct package_state sight;
     mono_ms since, seen_at; /* when this kind was first and last seen */
     bool has_stopped; /* a unit has stopped meanwhile, so the installation concerns the units */
 };
 
-void installation_follow(struct installation *i, const struct installation_sight *sight,
+void installation_follow(struct installation *i, const struct package_state *sight,
                          mono_ms now);
 void installation_record_stop(struct installation *i); /* a unit has stopped unexpectedly */
 bool installation_forbids(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE]);

@@ -15,7 +15,7 @@ enum {
     FORGIVEN_MS = 60000, /* a run of this length forgives earlier crashes */
 };
 
-static enum life_state state_of(const struct unit *u)
+static enum unit_health_state state_of(const struct unit *u)
 {
     if (unit_awaits_restart(u)) {
         return LIFE_WAITS;
@@ -31,7 +31,7 @@ static enum life_state state_of(const struct unit *u)
 
 /* Records the end of a run that systemd restarts. An exit with 0 is no crash, because some programs
  * exit after a while so that systemd starts them afresh. */
-static void count_end(struct life *l, const struct unit *u, mono_ms now)
+static void count_end(struct unit_health *l, const struct unit *u, mono_ms now)
 {
     const bool is_crash = strcmp(u->result, "success") != 0;
 
@@ -45,7 +45,7 @@ static void count_end(struct life *l, const struct unit *u, mono_ms now)
                is_crash ? ")" : "");
 }
 
-static void count_run(struct life *l, mono_ms seen_at)
+static void count_run(struct unit_health *l, mono_ms seen_at)
 {
     l->has_lasted = seen_at >= l->since + LASTS_MS;
     l->ended_at = l->has_lasted || !l->is_suspect ? 0 : l->ended_at;
@@ -56,9 +56,9 @@ static void count_run(struct life *l, mono_ms seen_at)
 /* Updates the history from the unit's current state. Returns true if the unit has ended since the
  * last report, and systemd restarts it or has done so. A manual restart does not count, because it
  * sets the number of restarts to 0. */
-static bool follow(struct life *l, const struct unit *u, mono_ms seen_at, mono_ms now)
+static bool follow(struct unit_health *l, const struct unit *u, mono_ms seen_at, mono_ms now)
 {
-    const enum life_state state = state_of(u);
+    const enum unit_health_state state = state_of(u);
     const bool is_new = state != l->state || strcmp(l->invocation, u->invocation) != 0;
     const bool was_missed =
         l->state != LIFE_WAITS && u->restarts[0] > '0' && strcmp(l->restarts, u->restarts) != 0;
@@ -77,9 +77,9 @@ static bool follow(struct life *l, const struct unit *u, mono_ms seen_at, mono_m
     return has_ended;
 }
 
-void life_begin(struct life *l, const struct unit *u)
+void life_begin(struct unit_health *l, const struct unit *u)
 {
-    *l = (struct life){0};
+    *l = (struct unit_health){0};
     if (unit_is_active(u)) {
         memcpy(l->restarts, u->restarts, sizeof l->restarts);
     }
@@ -87,7 +87,7 @@ void life_begin(struct life *l, const struct unit *u)
 
 #define SAY(out, what, ...) ((out)->news = (what), STEP_PRINT((out)->why, __VA_ARGS__))
 
-static void evaluate_down(struct life *l, const struct unit *u, const struct life_rules *rules,
+static void evaluate_down(struct unit_health *l, const struct unit *u, const struct unit_health_rules *rules,
                        struct unit_health_status *out)
 {
     const bool may_idle = rules->is_on_demand && strcmp(u->condition, "no") != 0;
@@ -104,8 +104,8 @@ static void evaluate_down(struct life *l, const struct unit *u, const struct lif
 
 /* Sets `out` to failed if systemd's restarts have not kept the unit up within the timeout. It is
  * called only between runs, so a run that is under way always gets its chance. */
-static void evaluate_restarts(const struct life *l, const struct unit *u,
-                           const struct life_rules *rules, mono_ms now, struct unit_health_status *out)
+static void evaluate_restarts(const struct unit_health *l, const struct unit *u,
+                           const struct unit_health_rules *rules, mono_ms now, struct unit_health_status *out)
 {
     const uint64_t timeout_ms = max_u64(TIMEOUT_MS, rules->start_ms);
     const mono_ms since = l->crashes >= CRASHES_MAX ? l->crashed_at : l->ended_at;
@@ -116,7 +116,7 @@ static void evaluate_restarts(const struct life *l, const struct unit *u,
     }
 }
 
-static void evaluate_timeouts(const struct life *l, const struct unit *u, const struct life_rules *rules,
+static void evaluate_timeouts(const struct unit_health *l, const struct unit *u, const struct unit_health_rules *rules,
                        mono_ms now, struct unit_health_status *out)
 {
     const uint64_t age_ms = now - l->since;
@@ -138,7 +138,7 @@ static void evaluate_timeouts(const struct life *l, const struct unit *u, const 
 /* Returns true if the unit's current state is not worth reporting as a problem: it starts on
  * demand, or has only just lost its processes. systemd usually says within milliseconds why a
  * service has no process. */
-static bool is_excused(const struct life *l, const struct life_rules *rules, mono_ms now)
+static bool is_excused(const struct unit_health *l, const struct unit_health_rules *rules, mono_ms now)
 {
     if (rules->is_on_demand) {
         return l->state != LIFE_FROZEN;
@@ -146,7 +146,7 @@ static bool is_excused(const struct life *l, const struct life_rules *rules, mon
     return l->state == LIFE_EMPTY && l->has_worked && now < l->since + EMPTY_MS / 2;
 }
 
-void unit_health_evaluate(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
+void unit_health_evaluate(struct unit_health *l, const struct unit *u, const struct unit_health_rules *rules, mono_ms now,
                 struct unit_health_status *out)
 {
     static const char *const troubles[LIFE_DOWN + 1] = {[LIFE_STARTS] = "is starting",

@@ -9,7 +9,7 @@
 
 enum { UNIT_WHY_SIZE = 640 };
 
-enum life_state {
+enum unit_health_state {
     LIFE_UNSEEN,
     LIFE_RUNS,
     LIFE_STARTS,
@@ -20,8 +20,8 @@ enum life_state {
     LIFE_DOWN,
 };
 
-struct life {
-    enum life_state state;
+struct unit_health {
+    enum unit_health_state state;
     mono_ms since; /* when this state or invocation began */
     char invocation[sizeof((struct unit *)NULL)->invocation];
     char restarts[sizeof((struct unit *)NULL)->restarts];
@@ -34,7 +34,7 @@ struct life {
     mono_ms crashed_at;          /* time of the first of those crashes */
 };
 
-struct life_rules {
+struct unit_health_rules {
     uint64_t start_ms; /* 0 if a start has no limit */
     uint64_t stop_ms;
     mono_ms seen_at;   /* systemd's report is at least this recent */
@@ -42,10 +42,10 @@ struct life_rules {
     bool is_optional;  /* the unit need not start, but must not end */
 };
 
-enum life_news { LIFE_WORKS, LIFE_AILS, LIFE_WAS_STOPPED, LIFE_HAS_FAILED };
+enum unit_health_level { LIFE_WORKS, LIFE_AILS, LIFE_WAS_STOPPED, LIFE_HAS_FAILED };
 
 struct unit_health_status {
-    enum life_news news;
+    enum unit_health_level news;
     bool restarts; /* the unit restarts, so its check needs a new start period */
     char why[UNIT_WHY_SIZE];
     struct cause cause; /* has no code while the unit only starts or stops */
@@ -53,10 +53,10 @@ struct unit_health_status {
 
 /* Begins to track the health of a unit, which may already be running. Its earlier restarts do not
  * count. */
-void life_begin(struct life *l, const struct unit *u);
+void life_begin(struct unit_health *l, const struct unit *u);
 /* Updates a unit's history, and stores in `out` whether the unit works, is degraded, was stopped or
  * has failed. Call it at least once a second, and after each report from systemd. */
-void unit_health_evaluate(struct life *l, const struct unit *u, const struct life_rules *rules, mono_ms now,
+void unit_health_evaluate(struct unit_health *l, const struct unit *u, const struct unit_health_rules *rules, mono_ms now,
                 struct unit_health_status *out);
 
 #endif

@@ -15,7 +15,7 @@ enum {
 
 /* Returns true if the companion `s` shares the position `place` in the start order, because a unit
  * there starts or triggers it, or because it has one of `relations` to a unit there. */
-static bool belongs_to(const struct unit_group *t, const struct slot *s, uint32_t place,
+static bool belongs_to(const struct unit_group *t, const struct unit_slot *s, uint32_t place,
                        unsigned relations)
 {
     UNIT_GROUP_EACH (t, other) {
@@ -45,9 +45,9 @@ static void place_companions(struct unit_group *t, uint32_t place, unsigned rela
 /* Returns the position of a named unit in the start order. If an earlier unit of the file starts
  * this one and waits for it, this one takes that unit's position, because otherwise both would wait
  * for each other. A file may also name a unit twice. */
-static uint32_t place_of_named(const struct unit_group *t, const struct slot *s)
+static uint32_t place_of_named(const struct unit_group *t, const struct unit_slot *s)
 {
-    const struct slot *first = unit_group_find(t, s->unit.id);
+    const struct unit_slot *first = unit_group_find(t, s->unit.id);
     uint32_t place = first && first < s ? first->place : (uint32_t)(s - t->slots);
 
     UNIT_GROUP_EACH (t, other) {
@@ -64,7 +64,7 @@ static uint32_t place_of_named(const struct unit_group *t, const struct slot *s)
 /* Returns true if a gate may require this unit to be up: a guarded mount, service or socket. Jobs
  * do not qualify, because raftctl starts none, and a timer or a path does no work that another unit
  * could need. */
-static bool can_be_needed(const struct unit_group *t, const struct slot *s)
+static bool can_be_needed(const struct unit_group *t, const struct unit_slot *s)
 {
     const struct unit *u = &s->unit;
 
@@ -74,12 +74,12 @@ static bool can_be_needed(const struct unit_group *t, const struct slot *s)
     return unit_is_mount(u) || unit_is(u, ".service") || unit_is(u, ".socket");
 }
 
-static uint32_t needs_of(const struct unit_group *t, const struct slot *s)
+static uint32_t needs_of(const struct unit_group *t, const struct unit_slot *s)
 {
     uint32_t needs = 0;
 
     for (uint32_t i = 0; s->place != NOWHERE && i < t->named; i++) {
-        const struct slot *other = &t->slots[i];
+        const struct unit_slot *other = &t->slots[i];
         const bool is_required = (unit_group_relation(t, s, other) & REQUIRES) == REQUIRES && other != s;
 
         needs |= (i < s->place || is_required) && can_be_needed(t, other) ? BIT(i) : 0;
@@ -106,9 +106,9 @@ void needs_plan(struct unit_group *t)
     }
 }
 
-bool needs_is_needed(const struct unit_group *t, const struct slot *s)
+bool needs_is_needed(const struct unit_group *t, const struct unit_slot *s)
 {
-    const struct slot *first = unit_group_find(t, s->unit.id);
+    const struct unit_slot *first = unit_group_find(t, s->unit.id);
 
     UNIT_GROUP_EACH (t, other) {
         if (first && unit_group_is_named(t, first) && other->needs & BIT(first - t->slots)) {
@@ -118,7 +118,7 @@ bool needs_is_needed(const struct unit_group *t, const struct slot *s)
     return false;
 }
 
-bool needs_may_idle(const struct unit_group *t, const struct slot *s)
+bool needs_may_idle(const struct unit_group *t, const struct unit_slot *s)
 {
     UNIT_GROUP_EACH (t, trigger) {
         if (trigger->is_guarded && unit_group_relation(t, trigger, s) & RELATION_TRIGGERS) {
@@ -128,7 +128,7 @@ bool needs_may_idle(const struct unit_group *t, const struct slot *s)
     return false;
 }
 
-bool needs_rests_on(const struct unit_group *t, const struct slot *s, const struct slot *other)
+bool needs_rests_on(const struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other)
 {
     const bool is_storage =
         unit_is_mount(&other->unit) || (unit_is_mount(&s->unit) && unit_is_set_up(&other->unit));
@@ -140,7 +140,7 @@ bool needs_rests_on(const struct unit_group *t, const struct slot *s, const stru
 /* Returns a hash of the invocation ids of the daemons that the unit needs, or 0 if a started one is
  * not active. Other kinds of units are left out, because systemd restarts only daemons by
  * itself. */
-uint64_t needs_runs(const struct unit_group *t, const struct slot *s)
+uint64_t needs_runs(const struct unit_group *t, const struct unit_slot *s)
 {
     uint64_t hash = 0;
 
@@ -159,7 +159,7 @@ uint64_t needs_runs(const struct unit_group *t, const struct slot *s)
     return hash | 1;
 }
 
-bool needs_is_pulled_early(const struct unit_group *t, const struct slot *s)
+bool needs_is_pulled_early(const struct unit_group *t, const struct unit_slot *s)
 {
     for (uint32_t i = 0; i < t->named; i++) {
         if (unit_group_relation(t, &t->slots[i], s) & RELATION_STARTS && s->needs >> (i + 1)) {

@@ -33,7 +33,7 @@ static bool is_listed(const struct unit *u, const char *list)
     return lists(list, u->id);
 }
 
-void order_read(struct unit_group *t, struct slot *s, const char *list)
+void order_read(struct unit_group *t, struct unit_slot *s, const char *list)
 {
     char own[UNIT_PATH_SIZE];
 
@@ -78,7 +78,7 @@ void order_plan(struct unit_group *t)
         follows_lock |= (earlier[i] & BIT(t->named)) != 0;
     }
     for (uint32_t i = 0; i < t->named; i++) {
-        struct slot *s = &t->slots[i];
+        struct unit_slot *s = &t->slots[i];
 
         s->after = 0;
         for (uint32_t first = 0; first < i; first++) {
@@ -89,7 +89,7 @@ void order_plan(struct unit_group *t)
     t->precedes_lock = !is_whole && !follows_lock;
 }
 
-bool order_warns(const struct unit_group *t, const struct slot *s, char why[UNIT_WHY_SIZE])
+bool order_warns(const struct unit_group *t, const struct unit_slot *s, char why[UNIT_WHY_SIZE])
 {
     for (uint32_t i = 0; unit_group_is_named(t, s) && !t->precedes_lock && t->slots + i < s; i++) {
         const char *first = t->slots[i].unit.id;
@@ -109,7 +109,7 @@ bool order_warns(const struct unit_group *t, const struct slot *s, char why[UNIT
 
 /* Returns true if the unit would run without its gate, because an unguarded unit that is active
  * starts it. A target with a job, as during the boot, counts as active. */
-static bool is_enabled(const struct unit_group *t, const struct slot *s)
+static bool is_enabled(const struct unit_group *t, const struct unit_slot *s)
 {
     UNIT_GROUP_EACH (t, other) {
         if (other->is_read && !other->is_guarded && unit_group_relation(t, other, s) & RELATION_STARTS &&
@@ -123,7 +123,7 @@ static bool is_enabled(const struct unit_group *t, const struct slot *s)
 /* Returns the unit's rank in the start order, or 0 if raftctl does not start it now. A socket
  * starts just before the named unit that it belongs to, because systemd refuses a socket whose
  * service runs already. */
-static uint32_t start_rank(const struct unit_group *t, const struct slot *s, bool only_pending)
+static uint32_t start_rank(const struct unit_group *t, const struct unit_slot *s, bool only_pending)
 {
     const struct unit *u = &s->unit;
 
@@ -142,9 +142,9 @@ static uint32_t start_rank(const struct unit_group *t, const struct slot *s, boo
                                                              : 2 + 2 * UNIT_GROUP_NAMED_MAX;
 }
 
-struct slot *order_pick_start(struct unit_group *t, bool only_pending)
+struct unit_slot *order_pick_start(struct unit_group *t, bool only_pending)
 {
-    struct slot *first = NULL;
+    struct unit_slot *first = NULL;
     uint32_t lowest = UINT32_MAX;
 
     UNIT_GROUP_EACH (t, s) {
@@ -165,7 +165,7 @@ struct slot *order_pick_start(struct unit_group *t, bool only_pending)
 
 /* Returns true if `s` has to stop before `other`. Between two named units, only their order in the
  * lock file counts. */
-static bool stops_before(const struct unit_group *t, const struct slot *s, const struct slot *other)
+static bool stops_before(const struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other)
 {
     if (unit_group_is_named(t, s) && unit_group_is_named(t, other)) {
         return s > other;
@@ -181,7 +181,7 @@ static bool stops_before(const struct unit_group *t, const struct slot *s, const
            !(unit_group_relation(t, other, s) & RELATION_ENDS_WITH);
 }
 
-static bool has_to_wait(const struct unit_group *t, const struct slot *s, const bool *is_left)
+static bool has_to_wait(const struct unit_group *t, const struct unit_slot *s, const bool *is_left)
 {
     UNIT_GROUP_EACH (t, other) {
         if (other != s && is_left[other - t->slots] && stops_before(t, other, s)) {
@@ -193,10 +193,10 @@ static bool has_to_wait(const struct unit_group *t, const struct slot *s, const 
 
 /* Picks the units that may stop next, and returns the first, or NULL if none is left. If the file
  * and the units' dependencies form a cycle, the last named unit stops first. */
-struct slot *order_pick_stop(struct unit_group *t,
-                             bool (*is_left)(const struct unit_group *t, const struct slot *s))
+struct unit_slot *order_pick_stop(struct unit_group *t,
+                             bool (*is_left)(const struct unit_group *t, const struct unit_slot *s))
 {
-    struct slot *first = NULL, *last = NULL;
+    struct unit_slot *first = NULL, *last = NULL;
     bool left[UNIT_GROUP_MAX] = {false};
 
     UNIT_GROUP_EACH (t, s) {

@@ -5,7 +5,7 @@
 
 /* Returns true if a guarded unit runs on this standby. A pending systemd job does not count: it is
  * harmless behind a closed gate, and may wait for a long time at a boot. */
-static bool is_stray(const struct slot *s)
+static bool is_stray(const struct unit_slot *s)
 {
     const struct unit *u = &s->unit;
 
@@ -15,7 +15,7 @@ static bool is_stray(const struct slot *s)
 /* Begins a stop, and returns true, if a unit with this value of `was_gated` runs without the lock.
  * A unit that has passed its gate is killed. One that ran before it had a gate gets the grace
  * period. */
-static bool stop_strays(const struct turn *x, bool was_gated)
+static bool stop_strays(const struct unit_step *x, bool was_gated)
 {
     UNIT_GROUP_EACH (x->t, s) {
         if (!is_stray(s) || s->was_gated != was_gated || x->a->settings.is_dry) {
@@ -35,7 +35,7 @@ static bool stop_strays(const struct turn *x, bool was_gated)
     return false;
 }
 
-static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_WHY_SIZE])
+static bool is_unfit(const struct unit_step *x, const struct unit_slot *s, char why[UNIT_WHY_SIZE])
 {
     const char *id = s->unit.id;
 
@@ -57,7 +57,7 @@ static bool is_unfit(const struct turn *x, const struct slot *s, char why[UNIT_W
     return unit_slot_needs_gate(s) && !unit_group_has_gate(x->t, s);
 }
 
-static void report_fitness(const struct turn *x)
+static void report_fitness(const struct unit_step *x)
 {
     char why[UNIT_WHY_SIZE];
 
@@ -84,7 +84,7 @@ static void report_fitness(const struct turn *x)
 /* Does a standby's work after each event: maintains the gates, stops stray units, and reports the
  * host's fitness. Each poll is answered with a report, so that raftctl notices when systemd or the
  * unit manager hangs. */
-void standby_work(const struct turn *x)
+void standby_work(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 

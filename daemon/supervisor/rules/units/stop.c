@@ -15,7 +15,7 @@ enum {
     STUCK_MS = 1000,     /* of rounds without a proof. After that, the stop still goes on */
 };
 
-static void begin_round(const struct turn *x)
+static void begin_round(const struct unit_step *x)
 {
     x->a->stop.is_evaluated = false;
     UNIT_GROUP_EACH (x->t, s) {
@@ -24,7 +24,7 @@ static void begin_round(const struct turn *x)
     }
 }
 
-void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered)
+void stop_begin(const struct unit_step *x, mono_ms kill_at, bool is_ordered)
 {
     turn_enter(x, UNIT_PHASE_STOPPING);
     x->a->stop = (struct unit_stop_state){.is_ordered = is_ordered, .kill_at = kill_at};
@@ -34,7 +34,7 @@ void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered)
 
 /* ---- What is left ---- */
 
-static bool is_left(const struct unit_group *t, const struct slot *s)
+static bool is_left(const struct unit_group *t, const struct unit_slot *s)
 {
     const struct unit *u = &s->unit;
 
@@ -43,25 +43,25 @@ static bool is_left(const struct unit_group *t, const struct slot *s)
            (s->may_run || !unit_is_down(u) || u->has_processes || unit_has_failed_to_stop(u));
 }
 
-static bool needs_stop_command(const struct unit_group *t, const struct slot *s)
+static bool needs_stop_command(const struct unit_group *t, const struct unit_slot *s)
 {
     return is_left(t, s) && !s->stop_sent_at;
 }
 
-static bool is_work_to_stop(const struct unit_group *t, const struct slot *s)
+static bool is_work_to_stop(const struct unit_group *t, const struct unit_slot *s)
 {
     return needs_stop_command(t, s) && !s->is_handler;
 }
 
 /* Returns the first unit in the stop order that is not down yet, or NULL. */
-static struct slot *find_left(const struct turn *x)
+static struct unit_slot *find_left(const struct unit_step *x)
 {
     return order_pick_stop(x->t, is_left);
 }
 
 /* ---- A round ---- */
 
-static void report_progress(const struct turn *x, enum unit_report_type news, const char *id, const char *what)
+static void report_progress(const struct unit_step *x, enum unit_report_type news, const char *id, const char *what)
 {
     if (x->a->stop.is_ordered) {
         (void)turn_report(x, news, "%s%s", id, what);
@@ -74,7 +74,7 @@ static void report_progress(const struct turn *x, enum unit_report_type news, co
 
 /* Returns true while the stop has to wait for processes that a stopped service has left behind, and
  * kills them after a delay. They would keep a mount busy. */
-static bool awaits_leftovers(const struct turn *x)
+static bool awaits_leftovers(const struct unit_step *x)
 {
     bool waits = false, kills = false;
 
@@ -95,7 +95,7 @@ static bool awaits_leftovers(const struct turn *x)
 
 /* Returns true while the stop waits, for a limited time, for a oneshot service to finish starting.
  * systemd runs no ExecStop= if it interrupts the start. */
-static bool awaits_set_up(const struct turn *x)
+static bool awaits_set_up(const struct unit_step *x)
 {
     UNIT_GROUP_EACH (x->t, s) {
         const struct unit *u = &s->unit;
@@ -108,7 +108,7 @@ static bool awaits_set_up(const struct turn *x)
     return false;
 }
 
-static bool spares_handlers(const struct turn *x)
+static bool spares_handlers(const struct unit_step *x)
 {
     const struct unit_stop_state *p = &x->a->stop;
 
@@ -118,7 +118,7 @@ static bool spares_handlers(const struct turn *x)
 /* Returns true if the remaining units have to wait for the next round, because a mount above them
  * is busy. The stop of a barrier, or of a link to the disk, would then fail or do harm. There is no
  * wait if the lock is being lost (U4). */
-static bool awaits_mount(const struct turn *x)
+static bool awaits_mount(const struct unit_step *x)
 {
     UNIT_GROUP_EACH (x->t, s) {
         if (s->resists && s->needs && is_left(x->t, s)) {
@@ -130,12 +130,12 @@ static bool awaits_mount(const struct turn *x)
 
 /* Begins to stop the next units. Returns false if all were asked to stop in this round, or if the
  * others have to wait. */
-static bool stop_next(const struct turn *x)
+static bool stop_next(const struct unit_step *x)
 {
     if (awaits_mount(x)) {
         return false;
     }
-    const struct slot *first =
+    const struct unit_slot *first =
         order_pick_stop(x->t, spares_handlers(x) ? is_work_to_stop : needs_stop_command);
 
     if (first && !x->a->stop.is_stuck) {
@@ -150,7 +150,7 @@ static bool stop_next(const struct turn *x)
     return first;
 }
 
-void stop_take(const struct turn *x, enum unit_action action)
+void stop_take(const struct unit_step *x, enum unit_action action)
 {
     if (action == UNIT_ACTION_STOP) {
         const struct retry pace = x->a->start_poll;
@@ -171,7 +171,7 @@ void stop_take(const struct turn *x, enum unit_action action)
 
 /* ---- The end of a round ---- */
 
-static bool is_stuck(const struct turn *x)
+static bool is_stuck(const struct unit_step *x)
 {
     struct unit_stop_state *p = &x->a->stop;
 
@@ -181,7 +181,7 @@ static bool is_stuck(const struct turn *x)
     return p->is_stuck;
 }
 
-static void report_stuck(const struct turn *x, const struct unit *u)
+static void report_stuck(const struct unit_step *x, const struct unit *u)
 {
     const struct unit_stop_state *p = &x->a->stop;
     char why[UNIT_WHY_SIZE];
@@ -199,7 +199,7 @@ static void report_stuck(const struct turn *x, const struct unit *u)
     report_progress(x, UNIT_REPORT_STUCK, why, "");
 }
 
-static void handle_busy_mount(const struct turn *x, const struct slot *mount)
+static void handle_busy_mount(const struct unit_step *x, const struct unit_slot *mount)
 {
     struct unit_stop_state *p = &x->a->stop;
 
@@ -218,7 +218,7 @@ static void handle_busy_mount(const struct turn *x, const struct slot *mount)
     }
 }
 
-static void prove(const struct turn *x)
+static void prove(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 
@@ -234,7 +234,7 @@ static void prove(const struct turn *x)
 
 /* Closes all gates, and returns true if the stop can be proven without another poll. That is not so
  * if there are handler units, because one may have started until now. */
-static bool seal(const struct turn *x)
+static bool seal(const struct unit_step *x)
 {
     bool has_handlers = false;
 
@@ -249,15 +249,15 @@ static bool seal(const struct turn *x)
     return !has_handlers;
 }
 
-static bool is_work(const struct unit_group *t, const struct slot *s)
+static bool is_work(const struct unit_group *t, const struct unit_slot *s)
 {
     return is_left(t, s) && !s->is_handler;
 }
 
-static void evaluate_round(const struct turn *x)
+static void evaluate_round(const struct unit_step *x)
 {
     struct unit_stop_state *p = &x->a->stop;
-    const struct slot *work = order_pick_stop(x->t, is_work);
+    const struct unit_slot *work = order_pick_stop(x->t, is_work);
 
     if (!work && !p->is_sealed) {
         p->handlers_at = p->handlers_at ? p->handlers_at : x->now + HANDLERS_MS;
@@ -265,7 +265,7 @@ static void evaluate_round(const struct turn *x)
             return;
         }
     }
-    const struct slot *left = find_left(x);
+    const struct unit_slot *left = find_left(x);
     if (!left) {
         prove(x);
         return;
@@ -279,7 +279,7 @@ static void evaluate_round(const struct turn *x)
     }
 }
 
-void stop_work(const struct turn *x)
+void stop_work(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
     struct unit_stop_state *p = &a->stop;

@@ -10,7 +10,7 @@
 
 enum { UNIT_GROUP_MAX = 256, UNIT_GROUP_NAMED_MAX = 16 };
 
-struct slot {
+struct unit_slot {
     /* the name as it was added, maybe an alias; "" if the slot is free */
     char name[UNIT_NAME_SIZE];
     bool is_read;   /* `unit` is valid */
@@ -39,7 +39,7 @@ struct slot {
     uint64_t runs;    /* needs_runs() when `has_run` was last set */
     mono_ms stop_sent_at;  /* when it was asked to stop in this round; or 0 */
     bool resists;     /* it is a mount, and systemctl has failed to stop it in this round */
-    struct life life;
+    struct unit_health life;
 
     struct unit unit;
 };
@@ -52,7 +52,7 @@ struct unit_group {
     bool is_full;          /* a unit has found no slot */
     bool precedes_lock;    /* the gates order the named units before raftd-lock@ */
     uint8_t relations[UNIT_GROUP_MAX][UNIT_GROUP_MAX]; /* enum relation */
-    struct slot slots[UNIT_GROUP_MAX];
+    struct unit_slot slots[UNIT_GROUP_MAX];
 };
 
 #define UNIT_GROUP_EACH(t, s)                                                                            \
@@ -62,30 +62,30 @@ void unit_group_add_named(struct unit_group *t, const char *name); /* adds the n
 void unit_group_add(struct unit_group *t, const char *name);  /* adds a possible companion */
 /* Parses the output of `systemctl show` for the units with `is_asked`, in their order, and
  * recomputes which units are guarded. Returns the first unit that the output lacks, or NULL. */
-const struct slot *unit_group_read(struct unit_group *t, const char *text);
+const struct unit_slot *unit_group_read(struct unit_group *t, const char *text);
 bool unit_group_is_at_rest(const struct unit_group *t);  /* no guarded unit is known to run */
 bool unit_group_is_complete(const struct unit_group *t); /* no unit that matters is unread */
 
-static inline bool unit_group_is_named(const struct unit_group *t, const struct slot *s)
+static inline bool unit_group_is_named(const struct unit_group *t, const struct unit_slot *s)
 {
     return s < t->slots + t->named;
 }
 
-static inline unsigned unit_group_relation(const struct unit_group *t, const struct slot *of,
-                                     const struct slot *to)
+static inline unsigned unit_group_relation(const struct unit_group *t, const struct unit_slot *of,
+                                     const struct unit_slot *to)
 {
     return t->relations[of - t->slots][to - t->slots];
 }
 
-const struct slot *unit_group_find(const struct unit_group *t, const char *name); /* NULL if it has no slot */
-bool unit_slot_needs_gate(const struct slot *s);
-bool unit_group_has_gate(const struct unit_group *t, const struct slot *s); /* systemd has loaded the gate */
-bool unit_group_is_triggered(const struct unit_group *t, const struct slot *s, const char *by_named_suffix);
+const struct unit_slot *unit_group_find(const struct unit_group *t, const char *name); /* NULL if it has no slot */
+bool unit_slot_needs_gate(const struct unit_slot *s);
+bool unit_group_has_gate(const struct unit_group *t, const struct unit_slot *s); /* systemd has loaded the gate */
+bool unit_group_is_triggered(const struct unit_group *t, const struct unit_slot *s, const char *by_named_suffix);
 /* These write a message to `why`, or return false if there is none. unit_group_find_refusal() says why a named
  * unit cannot run under the lock. unit_group_find_warning() says that a unit is not guarded although it may
  * belong to the service. */
-bool unit_group_find_refusal(const struct unit_group *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
-bool unit_group_find_warning(const struct unit_group *t, const struct slot *s, char why[UNIT_WHY_SIZE]);
+bool unit_group_find_refusal(const struct unit_group *t, const struct unit_slot *s, char why[UNIT_WHY_SIZE]);
+bool unit_group_find_warning(const struct unit_group *t, const struct unit_slot *s, char why[UNIT_WHY_SIZE]);
 
 struct unit_group_overrides {
     bool needs_no_barrier; /* barrier = none */
@@ -94,7 +94,7 @@ struct unit_group_overrides {
 
 /* Returns true, with the reason, if a unit of the service could continue its work beside the next holder,
  * and the user has not accepted that. Call needs_plan() first. */
-bool unit_group_is_unsafe(const struct unit_group *t, const struct slot *s,
+bool unit_group_is_unsafe(const struct unit_group *t, const struct unit_slot *s,
                     const struct unit_group_overrides *overrides, char why[UNIT_WHY_SIZE]);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 
-bool turn_has(const struct turn *x, enum unit_action type)
+bool turn_has(const struct unit_step *x, enum unit_action type)
 {
     for (uint32_t i = 0; i < x->out->count; i++) {
         if (x->out->items[i] == type) {
@@ -16,13 +16,13 @@ bool turn_has(const struct turn *x, enum unit_action type)
     return false;
 }
 
-void turn_do(const struct turn *x, enum unit_action type)
+void turn_do(const struct unit_step *x, enum unit_action type)
 {
     rd_assert(x->out->count < UNIT_ACTIONS_MAX && !turn_has(x, type));
     x->out->items[x->out->count++] = type;
 }
 
-void turn_act(const struct turn *x, enum unit_action type)
+void turn_act(const struct unit_step *x, enum unit_action type)
 {
     const bool starts = type == UNIT_ACTION_OPEN_GATES || type == UNIT_ACTION_START || type == UNIT_ACTION_LAUNCH;
 
@@ -32,7 +32,7 @@ void turn_act(const struct turn *x, enum unit_action type)
     turn_do(x, type);
 }
 
-void turn_pick(const struct turn *x, const struct slot *only)
+void turn_pick(const struct unit_step *x, const struct unit_slot *only)
 {
     UNIT_GROUP_EACH (x->t, s) {
         s->is_picked = s == only;
@@ -53,21 +53,21 @@ uint64_t turn_pause_ms(const struct unit_machine *a)
     return min_u64(max_u64(POLL_MS, 20 * usual_ms), 10 * (uint64_t)POLL_MS);
 }
 
-void turn_hurry(const struct turn *x)
+void turn_hurry(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 
     a->start_poll = (struct retry){.at = mono_earlier(a->start_poll.at, a->asked_at + POLL_MS_MIN)};
 }
 
-void turn_outdate(const struct turn *x)
+void turn_outdate(const struct unit_step *x)
 {
     x->a->is_fresh = x->a->is_polling = x->a->has_news = false;
     x->a->start_poll = (struct retry){.at = x->now};
     x->a->asked_at = x->now;
 }
 
-void turn_enter(const struct turn *x, enum unit_machine_phase phase)
+void turn_enter(const struct unit_step *x, enum unit_machine_phase phase)
 {
     x->a->phase = phase;
     x->a->began = x->now;
@@ -75,7 +75,7 @@ void turn_enter(const struct turn *x, enum unit_machine_phase phase)
     turn_outdate(x);
 }
 
-void turn_explain(const struct turn *x, const char *verb, char why[UNIT_WHY_SIZE])
+void turn_explain(const struct unit_step *x, const char *verb, char why[UNIT_WHY_SIZE])
 {
     const char *line = x->in->text;
 
@@ -86,7 +86,7 @@ void turn_explain(const struct turn *x, const char *verb, char why[UNIT_WHY_SIZE
                line);
 }
 
-struct unit_report *turn_report(const struct turn *x, enum unit_report_type news, const char *format,
+struct unit_report *turn_report(const struct unit_step *x, enum unit_report_type news, const char *format,
                                   ...)
 {
     struct unit_report *r = &x->out->report;

@@ -17,7 +17,7 @@ enum {
 #define FAILED_TO_STOP                                                                             \
     "%s has failed to stop. When its work is undone, run systemctl reset-failed %s"
 
-struct turn {
+struct unit_step {
     struct unit_machine *a;
     struct unit_group *t; /* the unit group of `a` */
     mono_ms now;
@@ -25,51 +25,51 @@ struct turn {
     struct unit_actions *out;
 };
 
-void turn_do(const struct turn *x, enum unit_action type);
-void turn_act(const struct turn *x, enum unit_action type);
-void turn_pick(const struct turn *x, const struct slot *only);
-void turn_enter(const struct turn *x, enum unit_machine_phase phase);
+void turn_do(const struct unit_step *x, enum unit_action type);
+void turn_act(const struct unit_step *x, enum unit_action type);
+void turn_pick(const struct unit_step *x, const struct unit_slot *only);
+void turn_enter(const struct unit_step *x, enum unit_machine_phase phase);
 /* Discards the result of the last poll of systemd, and schedules the next poll for when no action
  * runs. */
-void turn_outdate(const struct turn *x);
+void turn_outdate(const struct unit_step *x);
 uint64_t unit_poll_timeout_ms(const struct unit_machine *a); /* the timeout of one poll */
 uint64_t turn_pause_ms(const struct unit_machine *a);    /* between two polls, if nothing happens */
-void turn_hurry(const struct turn *x);             /* makes the next polls come quickly */
+void turn_hurry(const struct unit_step *x);             /* makes the next polls come quickly */
 /* Writes to `why` the reason why `systemctl VERB` has failed, from the output in the current
  * event. */
-void turn_explain(const struct turn *x, const char *verb, char why[UNIT_WHY_SIZE]);
+void turn_explain(const struct unit_step *x, const char *verb, char why[UNIT_WHY_SIZE]);
 
 /* Sets the step's report to raftctl, and returns it. It replaces an earlier report of this step. An
  * unchanged report is sent again only if it says fit, unfit or down. */
-struct unit_report *turn_report(const struct turn *x, enum unit_report_type news, const char *format,
+struct unit_report *turn_report(const struct unit_step *x, enum unit_report_type news, const char *format,
                                   ...) __attribute__((format(printf, 3, 4)));
-bool turn_has(const struct turn *x, enum unit_action type);
+bool turn_has(const struct unit_step *x, enum unit_action type);
 #define TURN_WARN(x, ...) (STEP_PRINT((x)->out->warning, __VA_ARGS__), turn_do(x, UNIT_ACTION_WARN))
 
 /* ---- survey.c. The first two return true if nothing is left to do, and may begin an action
  * ---- */
 
-bool discovery_find_companions(const struct turn *x); /* finds all companions */
+bool discovery_find_companions(const struct unit_step *x); /* finds all companions */
 
-bool discovery_update_gates(const struct turn *x); /* also writes their gates */
-void discovery_list_cgroups(const struct turn *x);
-void discovery_handle_result(const struct turn *x, enum unit_action action);
-void discovery_restart(const struct turn *x, bool has_reloaded);
+bool discovery_update_gates(const struct unit_step *x); /* also writes their gates */
+void discovery_list_cgroups(const struct unit_step *x);
+void discovery_handle_result(const struct unit_step *x, enum unit_action action);
+void discovery_restart(const struct unit_step *x, bool has_reloaded);
 
 /* ---- The phases. Each handles the results of its actions, and does its work after each event
  * ---- */
 
-void stop_begin(const struct turn *x, mono_ms kill_at, bool is_ordered);
-void stop_take(const struct turn *x, enum unit_action action);
-void stop_work(const struct turn *x);
+void stop_begin(const struct unit_step *x, mono_ms kill_at, bool is_ordered);
+void stop_take(const struct unit_step *x, enum unit_action action);
+void stop_work(const struct unit_step *x);
 mono_ms stop_due(const struct unit_machine *a, mono_ms now);
 
-void standby_work(const struct turn *x);
+void standby_work(const struct unit_step *x);
 
-bool hold_watches(const struct unit_group *t, const struct slot *companion);
-void hold_begin(const struct turn *x);
-void hold_pause(const struct turn *x);
-void hold_take(const struct turn *x, enum unit_action action);
-void hold_work(const struct turn *x);
+bool hold_watches(const struct unit_group *t, const struct unit_slot *companion);
+void hold_begin(const struct unit_step *x);
+void hold_pause(const struct unit_step *x);
+void hold_take(const struct unit_step *x, enum unit_action action);
+void hold_work(const struct unit_step *x);
 
 #endif

@@ -83,7 +83,7 @@ static void assert_no_standby(uint32_t obstacle, const char *shown, const char *
 
 static void an_evicted_contestant(void **state)
 {
-    struct own_key key;
+    struct internal_key key;
 
     open_lock(state, true, false);
     apply_op(candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, STANDBY, &key));
@@ -114,7 +114,7 @@ static void a_contestant_that_yields_has_to_renew_early(void **state)
 
 static void a_member_that_is_being_removed(void **state)
 {
-    struct own_key key;
+    struct internal_key key;
 
     open_lock(state, true, false);
     apply_op(own_leaving_put(MEMBER, NULL, HOLDER, &key));

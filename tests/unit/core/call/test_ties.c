@@ -7,7 +7,7 @@
 
 enum { HOUR_MS = 3600000, LEASE = 1 };
 
-static struct owner first, second;
+static struct lease_owner first, second;
 static struct client c;
 static struct revocation last;
 static uint32_t revoked;
@@ -24,7 +24,7 @@ static void open_desk(void **state)
     desk_open(state, 3, 2);
 }
 
-static void start(struct owner *owner, enum native_op op, struct admin_request request)
+static void start(struct lease_owner *owner, enum native_op op, struct admin_request request)
 {
     struct call *call =
         native_call(op == NATIVE_LOCK ? desk.port : desk.socket, &native_methods[op], &request,
@@ -36,27 +36,27 @@ static void start(struct owner *owner, enum native_op op, struct admin_request r
     desk_start(&c, call);
 }
 
-static void grant_by(struct owner *owner)
+static void grant_by(struct lease_owner *owner)
 {
     start(owner, NATIVE_GRANT, (struct admin_request){.ttl_ms = HOUR_MS});
     (void)desk_answer(&c);
     desk_until(state_lease(state_now(), desk.last_lease));
 }
 
-static int renew_by(struct owner *owner)
+static int renew_by(struct lease_owner *owner)
 {
     start(owner, NATIVE_RENEW, (struct admin_request){.lease = LEASE});
     return desk_failure(&c);
 }
 
-static void note(struct owner *owner, const struct revocation *done)
+static void note(struct lease_owner *owner, const struct revocation *done)
 {
     (void)owner;
     last = *done;
     revoked++;
 }
 
-static void end(struct owner *owner)
+static void end(struct lease_owner *owner)
 {
     for (int ms = 0; owner->bindings_count > 0 || owner->calls > 0; ms++) {
         assert_true(ms < 6 * PATIENCE_MS);

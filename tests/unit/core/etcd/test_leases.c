@@ -334,7 +334,7 @@ static void the_lease_of_another_user_is_not_renewed(void **state)
     assert_int_equal(node_lease_lasts_until(desk.rig->nodes[2], 2), 0);
 }
 
-static void ignore(struct owner *owner, const struct revocation *done)
+static void ignore(struct lease_owner *owner, const struct revocation *done)
 {
     (void)owner;
     (void)done;
@@ -342,7 +342,7 @@ static void ignore(struct owner *owner, const struct revocation *done)
 
 static void each_lease_is_tied_to_the_owner_of_the_stream(void **state)
 {
-    static struct owner owner;
+    static struct lease_owner owner;
 
     open_desk(state);
     grant_lease(1, LONG_S);

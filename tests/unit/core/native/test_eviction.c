@@ -110,7 +110,7 @@ static struct state_answer *range_of_all(struct state_query query)
 
 static void no_client_sees_the_key_of_an_eviction(void **state)
 {
-    struct own_key own;
+    struct internal_key own;
     struct client stream;
 
     (void)candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, 1, &own);

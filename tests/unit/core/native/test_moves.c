@@ -46,7 +46,7 @@ static void enter(uint64_t lease, raft_id member, bool yields, uint64_t ttl_s)
 
 static void evict(uint64_t lease)
 {
-    struct own_key key;
+    struct internal_key key;
     const struct state_op put = candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, lease, &key);
 
     apply(state_txn_of(NULL, &put));

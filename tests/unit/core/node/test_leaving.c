@@ -8,7 +8,7 @@ enum { MARK = 7, TOKEN = 900000 };
 static struct peer_change drain_for(struct rig *g, uint32_t ttl_s)
 {
     struct peer_change c = change_of(PEER_CHANGE_REMOVE, 3);
-    struct own_key key;
+    struct internal_key key;
     const struct state_op put = own_leaving_put(3, node_member_store(g->nodes[2], 3), MARK, &key);
 
     (void)succeeds(

@@ -95,7 +95,7 @@ static void leave(uint64_t lease, enum lock_end end)
 
 static void mark(uint64_t lease, enum candidate_flag which)
 {
-    struct own_key memory;
+    struct internal_key memory;
     const struct state_op put = candidate_flag_op(STATE_OP_PUT, which, lease, &memory);
 
     assert_int_equal(apply(state_txn_of(NULL, &put), false), 0);

@@ -260,7 +260,7 @@ static void an_id_that_is_used_again_inherits_no_name(void **state)
 static void a_removed_member_keeps_its_name_but_is_not_found_by_it(void **state)
 {
     (void)state;
-    struct node_formers former;
+    struct node_former_list former;
     struct rig g;
 
     grow(&g, 4, 4);

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-static struct peer_memory *memory_in(struct peer_hello *hello, raft_id id)
+static struct peer_promises *memory_in(struct peer_hello *hello, raft_id id)
 {
-    static struct peer_memory nobody;
+    static struct peer_promises nobody;
 
     for (uint32_t i = 0; i < hello->bindings_count; i++) {
         if (hello->bindings[i].id == id) {
@@ -18,7 +18,7 @@ static struct peer_memory *memory_in(struct peer_hello *hello, raft_id id)
 }
 
 /* What the hello of node `by` has on the promises of node `of`. */
-static struct peer_memory remembered(const struct rig *g, raft_id by, raft_id of)
+static struct peer_promises remembered(const struct rig *g, raft_id by, raft_id of)
 {
     struct peer_hello hello;
 
@@ -43,7 +43,7 @@ static void a_leader_remembers_acknowledgements(void **state)
     rig_grow(&g, 3, 3);
     write_some(&g, 1, 1);
     struct raft_view leader = rig_view(&g, 1);
-    struct peer_memory seen = remembered(&g, 1, 2);
+    struct peer_promises seen = remembered(&g, 1, 2);
     assert_int_equal(seen.term, leader.term);
     assert_int_equal(seen.index, leader.last);
     assert_int_equal(seen.process, rig_process(&g, 2));
@@ -89,7 +89,7 @@ static void an_elected_node_remembers_the_votes(void **state)
         rig_view(&g, leader % 3 + 1).state == RAFT_LEADER ? leader % 3 + 1 : (leader + 1) % 3 + 1;
     raft_id voter = 6 - leader - next;
     assert_int_equal(rig_view(&g, next).state, RAFT_LEADER);
-    struct peer_memory seen = remembered(&g, next, voter);
+    struct peer_promises seen = remembered(&g, next, voter);
     assert_int_equal(seen.term, rig_view(&g, next).term);
     assert_true(seen.voted);
     assert_false(remembered(&g, voter, next).voted);
@@ -165,7 +165,7 @@ static void in_a_higher_term_the_log_may_lose_entries(void **state)
 
     rig_grow(&g, 3, 3);
     write_some(&g, 1, 1);
-    struct peer_memory seen = remembered(&g, 1, 3);
+    struct peer_promises seen = remembered(&g, 1, 3);
     struct raft_msg m = {.type = RAFT_MSG_VOTE_REPLY,
                          .from = 3,
                          .term = seen.term - 1,
@@ -189,7 +189,7 @@ static void memory_belongs_to_a_data_directory(void **state)
 
     rig_grow(&g, 3, 3);
     write_some(&g, 1, 1);
-    struct peer_memory seen = remembered(&g, 1, 3);
+    struct peer_promises seen = remembered(&g, 1, 3);
     rig_restart(&g, 3);
     struct peer_hello hello;
     node_hello_get(g.nodes[3], &hello);
@@ -297,12 +297,12 @@ static void each_promise_counts(void **state)
     rig_grow(&g, 3, 3);
     write_some(&g, 1, 1);
     node_hello_get(g.nodes[1], &hello);
-    struct peer_memory *seen = memory_in(&hello, 3);
+    struct peer_promises *seen = memory_in(&hello, 3);
     const struct found has = {.term = 5, .vote = 2, .entries = g.disks[3].entries_count};
     raft_term last_term = rig_view(&g, 3).last_term;
     const struct {
         const char *what;
-        struct peer_memory seen;
+        struct peer_promises seen;
         int expected;
     } cases[] = {
         {"nothing is remembered", {.process = 1}, 0},
@@ -332,7 +332,7 @@ static void each_promise_counts(void **state)
             fail_msg("%s: %d", cases[i].what, code);
         }
     }
-    *seen = (struct peer_memory){.process = 1, .term = 5, .voted = true};
+    *seen = (struct peer_promises){.process = 1, .term = 5, .voted = true};
     hello.id = 2; /* it did vote for this node */
     assert_int_equal(began_with(&g, &has, 77, &hello, NULL), 0);
     rig_done(&g);

@@ -169,7 +169,7 @@ static void a_voter_that_hangs_and_accepts_connections_is_replaced(void **state)
     assert_roles(&g, LONG_MS, "vvvl");
     g.links[1][3].dial_at = UINT64_MAX;
     node_unreachable(g.nodes[1], 3, -RD_EUNREACHABLE, "no hello",
-                     (struct peer_signs){.is_mute = true});
+                     (struct peer_dial_failure){.is_mute = true});
     assert_roles(&g, SOON_MS, "vvlv");
     rig_done(&g);
 }
@@ -406,7 +406,7 @@ static void a_removal_that_moves_locks_comes_first(void **state)
 {
     (void)state;
     const struct state_op grant = {.type = STATE_OP_GRANT, .lease = 7, .ttl_s = 3600};
-    struct own_key key;
+    struct internal_key key;
     struct rig g;
 
     grow(&g, 3, 2);

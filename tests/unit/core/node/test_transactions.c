@@ -312,7 +312,7 @@ static void miss_puts(struct rig *g, int count)
 static void a_watch_survives_a_snapshot_unless_it_misses_a_change(void **state)
 {
     struct rig *g = cluster(state, 3, 3);
-    const struct watch_wish wish = {.span = {.key = (const uint8_t *)"k", .key_size = 1}};
+    const struct watch_options wish = {.span = {.key = (const uint8_t *)"k", .key_size = 1}};
     struct watch_event event;
     uint64_t token, budget = 100;
 

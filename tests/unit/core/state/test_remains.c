@@ -68,7 +68,7 @@ static struct watch *strict_from(uint64_t start)
     const struct span all = {(const uint8_t *)"a", (const uint8_t *)"z", 1, 1};
 
     return watch_open(state_watches(world.state),
-                      &(struct watch_wish){.span = all, .start = start, .needs_deleted = true});
+                      &(struct watch_options){.span = all, .start = start, .needs_deleted = true});
 }
 
 static void the_last_revision_of_a_range_outlasts_each_pair_of_losses(void **unused)

@@ -152,7 +152,7 @@ static inline struct watch *watch_from(const char *key, uint64_t start, bool no_
 
     return watch_open(
         state_watches(world.state),
-        &(struct watch_wish){.span = *key ? one : all, .start = start, .no_puts = no_puts});
+        &(struct watch_options){.span = *key ? one : all, .start = start, .no_puts = no_puts});
 }
 
 static inline void expect_filtered(const char *key, uint64_t start, bool no_puts,

@@ -132,8 +132,8 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
             h->bindings[i].store = sample_uuid(p);
         }
         if (prng_chance(p, 500000)) {
-            struct peer_memory *seen = &h->bindings[i].seen;
-            *seen = (struct peer_memory){.process = prng_next(p),
+            struct peer_promises *seen = &h->bindings[i].seen;
+            *seen = (struct peer_promises){.process = prng_next(p),
                                          .term = sample_number(p),
                                          .index = sample_number(p),
                                          .voted = prng_chance(p, 500000)};

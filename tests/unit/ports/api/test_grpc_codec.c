@@ -128,7 +128,7 @@ static void pieces_make_the_same_message(void **state)
     for (int round = 0; round < 400; round++) {
         const ProtobufCMessage *message = random_message(types[round % 2], 7);
         struct buf whole = packed(message), read = BUF_INIT;
-        struct parcel *p = parcel_new(&heap, message, (uint32_t)whole.size, &pool);
+        struct grpc_outgoing *p = parcel_new(&heap, message, (uint32_t)whole.size, &pool);
 
         assert_true(p->memory < 3 * (size_t)GRPC_PIECE_MAX);
         while (p->left > 0) {

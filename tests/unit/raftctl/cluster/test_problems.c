@@ -40,7 +40,7 @@ static const char *status_text(const char *fields)
 {
     json_t *status = parse(fields);
 
-    render_status(&(struct result){.answer = status}, &out);
+    render_status(&(struct command_result){.answer = status}, &out);
     json_decref(status);
     return buf_str(&out);
 }

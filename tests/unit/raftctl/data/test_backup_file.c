@@ -135,7 +135,7 @@ static void add_all(struct backup_writer *w)
 static void write_one(void)
 {
     struct backup_writer w;
-    struct backup b;
+    struct backup_info b;
 
     assert_int_equal(backup_create(&w, path, &error), 0);
     add_all(&w);
@@ -147,7 +147,7 @@ static void write_one(void)
 
 static void a_written_backup_can_be_read(void **state)
 {
-    struct backup b;
+    struct backup_info b;
     struct state_kv kv;
     struct stat st;
 
@@ -194,7 +194,7 @@ static struct buf read_bytes(void)
 
 static void assert_refused(const struct buf *bytes, size_t size)
 {
-    struct backup b;
+    struct backup_info b;
     int fd = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
 
     assert_true(fd >= 0);
@@ -272,7 +272,7 @@ static void pieces_have_a_fixed_order(void **state)
 static void other_files_are_refused(void **state)
 {
     struct buf text = BUF_INIT;
-    struct backup b;
+    struct backup_info b;
 
     (void)state;
     write_one();
@@ -297,7 +297,7 @@ static void other_files_are_refused(void **state)
 static void an_incomplete_backup_never_gets_its_name(void **state)
 {
     struct backup_writer w;
-    struct backup b;
+    struct backup_info b;
     struct buf piece = BUF_INIT;
     struct stream_origin origin = {.node = 4};
 
@@ -316,7 +316,7 @@ static void an_incomplete_backup_never_gets_its_name(void **state)
 static void an_earlier_backup_stays_until_then(void **state)
 {
     struct backup_writer w;
-    struct backup b;
+    struct backup_info b;
 
     (void)state;
     write_one();

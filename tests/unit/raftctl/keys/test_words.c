@@ -13,7 +13,7 @@
 /* The words of a line, each in brackets. */
 static void expect(const char *line, const char *expected)
 {
-    struct words w;
+    struct shell_words w;
     const char *why = NULL;
     struct buf got = BUF_INIT;
 
@@ -29,7 +29,7 @@ static void expect(const char *line, const char *expected)
 
 static void expect_refused(const char *line, size_t size, const char *reason)
 {
-    struct words w = {.count = 77};
+    struct shell_words w = {.count = 77};
     const char *why = NULL;
 
     assert_int_equal(words_split(line, size, &w, &why), -RD_EINVALID);
@@ -95,7 +95,7 @@ static void refuses_lines_that_cannot_be_split(void **state)
 static void takes_the_maximum_of_words(void **state)
 {
     char line[2 * WORDS_MAX];
-    struct words w;
+    struct shell_words w;
     const char *why;
 
     (void)state;

@@ -398,7 +398,7 @@ static void the_details_of_a_lock(void **state)
     scene.lock_refusal = "raftd is older";
     expect("", "\nhistory   raftd is older\n");
     shown.size = 0;
-    render_history(&(struct result){NULL, &(struct invocation){.set[OPT_LOCK] = true}, history},
+    render_history(&(struct command_result){NULL, &(struct invocation){.set[OPT_LOCK] = true}, history},
                    &shown);
     assert_non_null(strstr(buf_str(&shown), "died\n1970-01-03 01:59:00  db1 "));
     json_decref(history);
@@ -419,7 +419,7 @@ static void it_says_what_it_does_not_show(void **state)
     expect("", "Leases: this user may not see them");
     scene.rows = scene.columns = 0;
     expect("", "\njob50 ");
-    render_locks(&(struct result){&(struct ctl){0}, NULL, overview}, &shown);
+    render_locks(&(struct command_result){&(struct ctl){0}, NULL, overview}, &shown);
     assert_non_null(strstr(buf_str(&shown), "\n(the first 50 of 70 locks; "));
     json_object_set_new(overview, "locks_partial", json_true());
     expect("", "of 70 or more,");

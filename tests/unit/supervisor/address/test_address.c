@@ -68,7 +68,7 @@ static void knows_subnets_and_hosts(void **state)
  * is as late as the kernel allows. */
 static void live(uint64_t ttl_ms, uint64_t answer_ms, uint32_t count)
 {
-    struct lifetime l = lifetime_of(ttl_ms);
+    struct address_lifetime l = lifetime_of(ttl_ms);
     uint64_t asked_at = 100000, now = asked_at + answer_ms, ends_at = asked_at + ttl_ms;
     enum lifetime_step step;
 
@@ -109,7 +109,7 @@ static void with_a_filter_it_lasts_until_a_tenth_is_left(void **state)
     (void)state;
     for (uint64_t ttl_ms = 1000; ttl_ms <= 4000; ttl_ms += 1000) {
         for (uint64_t lost_at = 100000; lost_at < 103000; lost_at += 37) {
-            struct lifetime l = {.seconds = 1, .margin_ms = ttl_ms / 10};
+            struct address_lifetime l = {.seconds = 1, .margin_ms = ttl_ms / 10};
             uint64_t now = 100000, ends_at = now + ttl_ms;
             enum lifetime_step step;
 
@@ -140,7 +140,7 @@ static void with_a_short_ttl_a_hand_over_probes_three_times(void **state)
 
 static void is_not_put_after_a_pause(void **state)
 {
-    struct lifetime l = lifetime_of(10000);
+    struct address_lifetime l = lifetime_of(10000);
 
     (void)state;
     (void)lifetime_put(&l, true, 1000);
@@ -154,7 +154,7 @@ static void is_not_put_after_a_pause(void **state)
 
 static void announcements_become_rare(void **state)
 {
-    struct lifetime l = lifetime_of(10000);
+    struct address_lifetime l = lifetime_of(10000);
     uint32_t count = 0;
 
     (void)state;
@@ -225,7 +225,7 @@ static uint64_t vetted(bool is_hand_over, uint64_t answers_ms, enum vacancy_step
 
 static void only_a_lasting_answer_refuses_the_address(void **state)
 {
-    const struct lifetime longest = lifetime_of(60000);
+    const struct address_lifetime longest = lifetime_of(60000);
     struct vacancy paused = vacancy_begin(false, false, WON_AT);
 
     (void)state;

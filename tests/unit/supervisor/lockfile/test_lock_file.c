@@ -15,7 +15,7 @@
 #include "supervisor/lockfile/lock_file.h"
 
 static char dir[] = "/tmp/raftd-lock-file-XXXXXX";
-static struct words words;
+static struct shell_words words;
 static struct invocation inv;
 static struct ctl_error error;
 

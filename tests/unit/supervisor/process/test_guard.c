@@ -50,7 +50,7 @@ static void start(const char *script, uint64_t term_ms, uint64_t kill_ms, uint64
 }
 
 /* Up to this piece of news; its value. The test fails when there are others. */
-static int until(enum guard_news wanted)
+static int until(enum guard_report_type wanted)
 {
     struct guard_report r;
     uint64_t deadline = mono_now_ms() + GIVE_UP_MS;

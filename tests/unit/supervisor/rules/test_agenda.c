@@ -77,7 +77,7 @@ static void take_sight(const char *line)
 {
     static const struct {
         const char *word;
-        struct installation_sight sight;
+        struct package_state sight;
     } sights[] = {{"installed", {INSTALLATION_NONE, "dpkg", ""}},
                   {"unpacked", {INSTALLATION_UNPACKED, "dpkg", "a"}},
                   {"installs-others", {INSTALLATION_OF_OTHERS, "dpkg", "x"}},

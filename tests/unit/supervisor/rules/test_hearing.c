@@ -9,7 +9,7 @@
 
 static const struct mac one_mac = {{2, 1}}, other_mac = {{2, 2}};
 
-static enum heard round_with(struct hearing *h, uint32_t answers)
+static enum probe_round_result round_with(struct probe_round *h, uint32_t answers)
 {
     for (uint32_t i = 0; i < answers; i++) {
         probe_round_add_reply(h, PROBE_REPLY_ANSWER, one_mac);
@@ -22,7 +22,7 @@ static void only_the_numbers_of_a_table_are_no_host(void **state)
     (void)state;
     for (uint32_t answers = 0; answers < 12; answers++) {
         const bool is_table = answers == 1 || answers == 5;
-        struct hearing h = {0};
+        struct probe_round h = {0};
 
         assert_int_equal(round_with(&h, 0), HEARD_NO_HOST);
         assert_int_equal(round_with(&h, 1), HEARD_UNCLEAR);
@@ -35,7 +35,7 @@ static void only_the_numbers_of_a_table_are_no_host(void **state)
 
 static void a_table_does_not_hide_a_host(void **state)
 {
-    struct hearing h = {0};
+    struct probe_round h = {0};
 
     (void)state;
     probe_round_add_reply(&h, PROBE_REPLY_OWN, other_mac);

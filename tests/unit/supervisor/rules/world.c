@@ -227,7 +227,7 @@ static void seek(struct world *w)
 }
 
 /* True: it has changed. */
-static bool write_order(struct world *w, const struct slot *s)
+static bool write_order(struct world *w, const struct unit_slot *s)
 {
     const struct unit_group *t = &w->agenda.group;
     const uint32_t order = 2 * s->after + t->precedes_lock;
@@ -255,7 +255,7 @@ static void write_gates(struct world *w, struct unit_event *out)
     out->has_failed = w->is_read_only;
     out->text = "cannot write the gate";
     for (struct model *m = w->units; !w->is_read_only && m < w->units + w->count; m++) {
-        const struct slot *s = unit_group_find(t, m->name);
+        const struct unit_slot *s = unit_group_find(t, m->name);
         const char *gate = !s || !unit_slot_needs_gate(s) ? NULL
                            : unit_group_is_named(t, s)     ? GATE_OF_NAMED
                                                      : GATE_OF_COMPANION;
@@ -317,7 +317,7 @@ static bool start_or_stop(struct world *w, enum unit_action chore, struct unit_e
 
 static const struct model *first_picked(struct world *w)
 {
-    const struct slot *s = w->agenda.group.slots;
+    const struct unit_slot *s = w->agenda.group.slots;
 
     while (!s->is_picked) {
         s++;
@@ -357,7 +357,7 @@ static bool act(struct world *w, enum unit_action chore, struct unit_event *out,
 static void kill_processes(struct world *w, enum unit_action chore)
 {
     for (struct model *m = w->units; m < w->units + w->count; m++) {
-        const struct slot *s = unit_group_find(&w->agenda.group, m->name);
+        const struct unit_slot *s = unit_group_find(&w->agenda.group, m->name);
 
         if (m->has_processes && (chore == UNIT_ACTION_KILL ? m->is_listed : s && s->is_picked)) {
             say(w, "kill ");

@@ -25,7 +25,7 @@ struct world {
     bool hangs, refuses;      /* systemd */
     bool is_read_only;        /* the place of the gates */
     bool looks, acts;         /* a command is under way */
-    struct installation_sight sight;
+    struct package_state sight;
     struct unit_report report;
     struct buf story;        /* what is not routine */
     mono_ms told_at;         /* the last time in it */

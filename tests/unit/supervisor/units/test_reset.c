@@ -18,7 +18,7 @@
 enum { AFTER_MS = 30000, KILL_AT = 1000000 };
 
 static char root[64];
-static struct reset r;
+static struct host_reset r;
 
 static void shell(const char *line)
 {
@@ -38,7 +38,7 @@ static bool has(const char *name, const char *text)
     return is_there;
 }
 
-static bool resets_at(const struct reset *reset, mono_ms now)
+static bool resets_at(const struct host_reset *reset, mono_ms now)
 {
     shell(": >proc/sysrq-trigger");
     reset_after_kill(reset, now);
@@ -99,7 +99,7 @@ static void no_reset_comes_without_the_key(void **state)
 
 static void another_process_goes_on_with_the_time(void **state)
 {
-    struct reset later;
+    struct host_reset later;
 
     (void)state;
     assert_false(resets_at(&r, KILL_AT));
@@ -110,7 +110,7 @@ static void another_process_goes_on_with_the_time(void **state)
 static void a_host_that_cannot_reset_refuses_the_key(void **state)
 {
     static struct ctl_error e;
-    struct reset other;
+    struct host_reset other;
 
     (void)state;
     assert_int_equal(reset_check_host(root, &e), 0);
