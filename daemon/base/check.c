@@ -27,6 +27,6 @@ void check_set_context(check_context_cb *cb, void *arg)
     }
     (void)snprintf(words, sizeof words, "bug: assertion failed: %s at %s:%d in %s %s", expr, file,
                    line, function, context);
-    last_words_say(words);
+    last_words_print(words);
     _exit(RD_EXIT_BUG);
 }

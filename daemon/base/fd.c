@@ -42,7 +42,7 @@ void fd_close(int fd)
     }
 }
 
-int stdfd_ensure(void)
+int stdfd_ensure_open(void)
 {
     for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
         if (fcntl(fd, F_GETFD) >= 0) {
@@ -63,7 +63,7 @@ static mode_t type_of(int fd)
     return fstat(fd, &st) == 0 ? st.st_mode & S_IFMT : 0;
 }
 
-int stdfd_open_own(int fd)
+int stdfd_reopen_nonblocking(int fd)
 {
     return type_of(fd) == S_IFIFO || isatty(fd)
                ? open(fd == STDOUT_FILENO ? "/proc/self/fd/1" : "/proc/self/fd/2",
@@ -97,7 +97,7 @@ ssize_t stdfd_write_now(int fd, const void *data, size_t size)
     if (type_of(fd) == S_IFSOCK) {
         return send(fd, data, size, MSG_DONTWAIT | MSG_NOSIGNAL);
     }
-    const int own = stdfd_open_own(fd);
+    const int own = stdfd_reopen_nonblocking(fd);
     if (own < 0) {
         return write_if_ready(fd, data, size);
     }

@@ -19,12 +19,12 @@ void fd_close(int fd);
  *
  * Standard input is opened for writing and the others for reading, so their use still fails. A
  * program that this process executes finds them closed. */
-int stdfd_ensure(void);
+int stdfd_ensure_open(void);
 
 /* Opens the pipe or terminal behind descriptor 1 or 2 again, with O_NONBLOCK. Setting that flag on
  * the original would affect other programs that share it. Returns the new descriptor, or -1 for
  * another kind of file or another user's. */
-int stdfd_open_own(int fd);
+int stdfd_reopen_nonblocking(int fd);
 
 /* Writes as much to descriptor 1 or 2 as it takes without blocking. Returns the number of bytes, or
  * -1 with errno, which is EAGAIN if it is full. Async-signal-safe. */

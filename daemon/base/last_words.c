@@ -17,7 +17,7 @@ static struct {
     const char *program;
 } state = {.put = last_words_put_plain, .program = "raftd"};
 
-void last_words_name(const char *program)
+void last_words_set_program(const char *program)
 {
     state.program = program;
 }
@@ -60,7 +60,7 @@ static void put_last_escaped(struct fatal_line *l, const char *text)
     }
 }
 
-void last_words_say(const char *words)
+void last_words_print(const char *words)
 {
     struct fatal_line l = {.size = 0};
 

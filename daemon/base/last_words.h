@@ -12,13 +12,13 @@ typedef ssize_t last_words_put(const void *text, size_t size);
 last_words_put last_words_put_plain;
 
 /* Sets the program name that begins the line: a string literal, or "". The default is "raftd". */
-void last_words_name(const char *program);
+void last_words_set_program(const char *program);
 /* Makes the fatal line use the log's format and writer. Until this call it is plain text, and its
  * write may block. */
 void last_words_init(bool journal, bool json, last_words_put *put);
 
 /* Prints the last line of a dying process to stderr, without a timestamp. `words` has no newline
  * and is shorter than half of PIPE_BUF. Async-signal-safe. */
-void last_words_say(const char *words);
+void last_words_print(const char *words);
 
 #endif

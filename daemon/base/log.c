@@ -67,9 +67,9 @@ static ssize_t put_now(const void *text, size_t size)
 
 /* Chooses how to write to stderr without blocking. If possible, stderr is replaced by a private
  * non-blocking descriptor, so that libc and other libraries do not block either. */
-static void find_way_out(void)
+static void choose_stderr_writer(void)
 {
-    const int own = stdfd_open_own(STDERR_FILENO);
+    const int own = stdfd_reopen_nonblocking(STDERR_FILENO);
 
     if (own >= 0) {
         (void)dup2(own, STDERR_FILENO);
@@ -83,7 +83,7 @@ void log_init(enum log_level level, enum log_format format)
     log_state.level = level;
     log_state.format = format;
     log_state.journal = log_stderr_is_journal();
-    find_way_out();
+    choose_stderr_writer();
     last_words_init(log_state.journal, format == LOG_FORMAT_JSON, log_state.put);
 }
 

@@ -52,7 +52,7 @@ static void *mem_checked(void *p, size_t size)
     if (!p) {
         char words[64];
         (void)snprintf(words, sizeof words, "out of memory: %zu bytes refused", size);
-        last_words_say(words);
+        last_words_print(words);
         _exit(RD_EXIT_BUG);
     }
     record_allocated(mem_capacity(p));

@@ -13,7 +13,7 @@ static inline bool ttl_is_short(uint64_t ttl_ms)
 
 /* Returns the time between two renewals of a lock. This is also the longest time from SIGTERM to
  * SIGKILL if no renewal succeeds. */
-static inline uint64_t ttl_pace_ms(uint64_t ttl_ms, bool is_short)
+static inline uint64_t ttl_renewal_interval_ms(uint64_t ttl_ms, bool is_short)
 {
     return ttl_ms / (is_short ? 10 : 4);
 }

@@ -29,7 +29,7 @@ static const struct quotes quotes_table[] = {
     {NULL, NULL},
 };
 
-size_t typed_blank(const char *text)
+size_t typed_blank_size(const char *text)
 {
     if (*text == ' ' || *text == '\t' || *text == '\r') {
         return 1;
@@ -39,7 +39,7 @@ size_t typed_blank(const char *text)
 
 const char *typed_skip_blanks(const char *text)
 {
-    for (size_t size = typed_blank(text); size; size = typed_blank(text)) {
+    for (size_t size = typed_blank_size(text); size; size = typed_blank_size(text)) {
         text += size;
     }
     return text;
@@ -82,7 +82,7 @@ static bool begins_comment(const char *sign, unsigned how)
         return true;
     }
     sign += strspn(sign, sign[0] == '#' ? "#" : ";");
-    return *sign == 0 || typed_blank(sign);
+    return *sign == 0 || typed_blank_size(sign);
 }
 
 /* Returns the length of the quoted piece that begins at `at`, or 1 if none begins there. */
@@ -129,7 +129,7 @@ static struct typed_value read_bare(const char *text, unsigned how)
     bool after_blank = true;
 
     for (const char *at = text; *at;) {
-        size_t blank = typed_blank(at);
+        size_t blank = typed_blank_size(at);
         if (after_blank && is_comment_char(*at)) {
             if (begins_comment(at, how)) {
                 break;
@@ -293,7 +293,7 @@ static bool is_in_use(char *text, const struct typed_value *r)
 {
     size_t size = strlen(text);
 
-    while (size && typed_blank(text + size - 1)) {
+    while (size && typed_blank_size(text + size - 1)) {
         size--;
     }
     text[size] = 0;
@@ -335,7 +335,7 @@ char *typed_read(char *text, unsigned how, struct buf *warning)
 void typed_write(const char *value, struct buf *out)
 {
     const struct typed_value r = read_text(value, TYPED_TEXT);
-    const bool reads_as_itself = !typed_blank(value) && r.value == value && r.size == strlen(value);
+    const bool reads_as_itself = !typed_blank_size(value) && r.value == value && r.size == strlen(value);
     const bool has_lookalike = typed_check(value, TYPED_TEXT) || text_find_invisible(value, r.size);
 
     if (reads_as_itself && !(has_lookalike && quotes_for(value))) {
@@ -388,7 +388,7 @@ static void hide(char *message, const char *secret)
     }
 }
 
-void typed_hide(char *message, const char *argument)
+void typed_hide_secret(char *message, const char *argument)
 {
     const char *equals = strchr(argument, '=');
 

@@ -50,14 +50,14 @@ void typed_write(const char *value, struct buf *out);
 int typed_shown_size(const char *argument);
 /* Removes a secret from `message` in place. Each occurrence of `argument`, or of its value after
  * the =, is cut to typed_shown_size() and ends with "...". */
-void typed_hide(char *message, const char *argument);
+void typed_hide_secret(char *message, const char *argument);
 
 /* Returns true if both texts have the same value once quotes and comments are removed. Never
  * allocates. */
 bool typed_same(const char *a, const char *b);
 
 /* Returns the size in bytes of the blank at the beginning of `text`, or 0 if there is none. */
-size_t typed_blank(const char *text);
+size_t typed_blank_size(const char *text);
 const char *typed_skip_blanks(const char *text);
 
 #endif

@@ -48,7 +48,7 @@ uint64_t answer_number(const json_t *object, const char *key, uint64_t absent)
     return json_is_integer(v) ? (uint64_t)json_integer_value(v) : absent;
 }
 
-bool answer_says(const json_t *object, const char *key)
+bool answer_is_true(const json_t *object, const char *key)
 {
     return json_is_true(json_object_get(object, key));
 }
@@ -135,22 +135,22 @@ struct human_label answer_label_in(const json_t *answer, uint64_t id, const char
     return human_member(id, found.text, found.has_namesake);
 }
 
-struct human_label answer_node(const json_t *members, const json_t *member)
+struct human_label answer_label_of_object(const json_t *members, const json_t *member)
 {
     return answer_label(members, answer_number(member, "id", 0), answer_text(member, "name"));
 }
 
-struct human_label answer_member(const json_t *status, uint64_t id)
+struct human_label answer_label_of_id(const json_t *status, uint64_t id)
 {
     const json_t *leader = json_object_get(status, "leader");
     const json_t *members = json_object_get(status, "members");
 
     ANSWER_FOREACH (member, members) {
         if (answer_number(member, "id", 0) == id) {
-            return answer_node(members, member);
+            return answer_label_of_object(members, member);
         }
     }
     /* A joining node knows its leader before it knows the members. */
-    return answer_number(leader, "id", 0) == id ? answer_node(members, leader)
+    return answer_number(leader, "id", 0) == id ? answer_label_of_object(members, leader)
                                                 : human_node_text(id, NULL);
 }

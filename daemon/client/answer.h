@@ -26,7 +26,7 @@ const char *answer_text(const json_t *object, const char *key);
 /* Returns the integer in the field `key`, or `absent` if there is none. */
 uint64_t answer_number(const json_t *object, const char *key, uint64_t absent);
 
-bool answer_says(const json_t *object, const char *key); /* true if the field is `true` */
+bool answer_is_true(const json_t *object, const char *key); /* true if the field is `true` */
 /* true if the field equals `text` */
 bool answer_is(const json_t *object, const char *key, const char *text);
 
@@ -59,8 +59,8 @@ struct human_label answer_label(const json_t *members, uint64_t id, const char *
 /* Returns the display name of member `id`, using the name that answer_name_in() finds. */
 struct human_label answer_label_in(const json_t *answer, uint64_t id, const char *name);
 /* Returns the display name of `member`, an object with `id` and `name`, as answer_label() does. */
-struct human_label answer_node(const json_t *members, const json_t *member);
+struct human_label answer_label_of_object(const json_t *members, const json_t *member);
 /* Returns the display name of member `id`, which is searched in an answer to `status`. */
-struct human_label answer_member(const json_t *status, uint64_t id);
+struct human_label answer_label_of_id(const json_t *status, uint64_t id);
 
 #endif

@@ -41,7 +41,7 @@ json_t *command_query(struct ctl *ctl, const char *name, struct admin_request re
 void command_warn(struct ctl *ctl, const struct command *command, const char *warning);
 /* Returns the time in ms, beyond its timeout, that a change allows for the leader's programs to
  * stop. It is 0 if --timeout is given. */
-uint32_t command_grace(const struct invocation *inv);
+uint32_t command_grace_ms(const struct invocation *inv);
 /* Returns the command's timeout in ms. A line of a batch may override the timeout of `ctl`. */
 uint32_t command_timeout(const struct ctl *ctl, const struct invocation *inv);
 /* Sets `req->command` to the name of the command, unless it is already set. */
@@ -49,17 +49,17 @@ void command_name_request(const struct command *command, struct admin_request *r
 
 /* Handles the final reply to a request. Returns 0 and appends its JSON text to `out`, which may be
  * NULL, or returns a negative code with `e` filled in. */
-int command_reply(struct ctl *ctl, const struct command *command, const struct admin_reply *reply,
+int command_handle_reply(struct ctl *ctl, const struct command *command, const struct admin_reply *reply,
                   struct buf *out, struct ctl_error *e);
 
 /* Fills `e` from a reply that has an error code, and returns that code. */
-int command_refused(const struct command *command, const struct admin_reply *reply,
+int command_fail_refused(const struct command *command, const struct admin_reply *reply,
                     struct ctl_error *e);
 
 /* Handles a request that was sent completely but got no answer; `code` and `e` say why. If the
  * command changes something, `e` becomes -RD_EUNKNOWN_OUTCOME. Closes the client if raftd is gone.
  * Returns the code of `e`. */
-int command_unanswered(struct ctl *ctl, const struct command *command, int code,
+int command_fail_unanswered(struct ctl *ctl, const struct command *command, int code,
                        struct ctl_error *e);
 
 /* Fails if this status comes from a raftd that is older than RELEASE_PREVIOUS, or that is connected
@@ -67,10 +67,10 @@ int command_unanswered(struct ctl *ctl, const struct command *command, int code,
 int command_check_release(const json_t *status, struct ctl_error *e);
 
 /* Fills `e` with the error that raftd's answer is not JSON, and returns its code. */
-int command_unreadable(const struct ctl *ctl, struct ctl_error *e);
+int command_fail_unreadable(const struct ctl *ctl, struct ctl_error *e);
 
 /* Returns the style in which progress is shown while the command waits. */
-enum progress_style command_style(const struct ctl *ctl, const struct command *command);
+enum progress_style command_progress_style(const struct ctl *ctl, const struct command *command);
 
 /* Prints a note if raftd has raised the TTL that the user asked for. */
 void lease_advise_of_raised_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer);

@@ -52,7 +52,7 @@ bool command_requires(const struct command *command, enum option_id option)
 static const struct {
     const char *command;
     const char *others[6]; /* up to NULL */
-} elsewhere[] = {
+} foreign_names[] = {
     {"members", {"member list", "operator raft", "member", "peers", "nodes"}},
     {"add-server", {"member add", "add", "join"}},
     {"remove-server", {"member remove", "remove", "leave", "force-leave"}},
@@ -81,17 +81,17 @@ static const struct {
 
 /* Returns raftctl's name for a command that another tool calls `name` or "`name` `next`", or NULL.
  * A match of both words takes precedence. */
-static const char *by_other_word(const char *name, const char *next)
+static const char *find_by_foreign_name(const char *name, const char *next)
 {
     const size_t size = strlen(name);
     const char *found = NULL;
-    for (size_t i = 0; i < sizeof elsewhere / sizeof elsewhere[0]; i++) {
-        for (const char *const *other = elsewhere[i].others; *other; other++) {
+    for (size_t i = 0; i < sizeof foreign_names / sizeof foreign_names[0]; i++) {
+        for (const char *const *other = foreign_names[i].others; *other; other++) {
             if (strcasecmp(*other, name) == 0) {
-                found = elsewhere[i].command;
+                found = foreign_names[i].command;
             } else if (next && strncasecmp(*other, name, size) == 0 && (*other)[size] == ' ' &&
                        strcasecmp(*other + size + 1, next) == 0) {
-                return elsewhere[i].command;
+                return foreign_names[i].command;
             }
         }
     }
@@ -100,7 +100,7 @@ static const char *by_other_word(const char *name, const char *next)
 
 /* Returns the command whose name begins with `name`, such as replace-server for "replace". Returns
  * NULL if none or several do. */
-static const char *by_beginning(const struct command *table, const char *name)
+static const char *find_by_prefix(const struct command *table, const char *name)
 {
     const char *found = NULL;
 
@@ -118,22 +118,22 @@ static const char *by_beginning(const struct command *table, const char *name)
 /* Returns the number of wrong letters up to which `c` is suggested for the unknown `name`. The
  * limit is lower for a command that changes something, because "remote" or "pub" may mean
  * anything. */
-static uint32_t slips_max(const struct command *c, const char *name)
+static uint32_t typos_max(const struct command *c, const char *name)
 {
     enum { LONG = 6 };
-    bool changes = c->unanswered || command_takes(c, OPT_DATA_DIR);
+    bool changes = c->advice_if_unanswered || command_takes(c, OPT_DATA_DIR);
 
     return !changes ? 2 : strlen(name) >= LONG && strncmp(c->name, name, 2) == 0 ? 1 : 0;
 }
 
-static const char *by_letters(const struct command *table, const char *name)
+static const char *find_by_spelling(const struct command *table, const char *name)
 {
     const char *nearest = NULL;
     uint32_t least = UINT32_MAX;
 
     for (const struct command *c = table; c->name; c++) {
         uint32_t d = similar_distance(name, c->name);
-        if (d < least && d <= slips_max(c, name)) {
+        if (d < least && d <= typos_max(c, name)) {
             least = d;
             nearest = c->name;
         }
@@ -143,11 +143,11 @@ static const char *by_letters(const struct command *table, const char *name)
 
 const char *command_nearest(const struct command *table, const char *name, const char *next)
 {
-    const char *nearest = by_other_word(name, next);
+    const char *nearest = find_by_foreign_name(name, next);
 
     if (!nearest && strlen(name) >= 3) {
-        nearest = by_beginning(table, name);
-        nearest = nearest ? nearest : by_letters(table, name);
+        nearest = find_by_prefix(table, name);
+        nearest = nearest ? nearest : find_by_spelling(table, name);
     }
     return nearest;
 }

@@ -35,7 +35,7 @@ const char *ctl_code_name(int code)
     }
 }
 
-bool ctl_may_pass(int code)
+bool ctl_is_transient(int code)
 {
     return code == -RD_EDAEMON || code == -RD_ENOT_READY || code == -RD_ETIMEOUT ||
            code == -RD_ENO_LEADER || code == -RD_ENO_QUORUM || code == -RD_EUNKNOWN_OUTCOME;

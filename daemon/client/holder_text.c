@@ -11,7 +11,7 @@ bool holder_put_member(const json_t *holder, struct buf *out)
     uint64_t id = answer_number(holder, "member", 0);
 
     if (name || id) {
-        terminal_safe(out, human_member(id, name, answer_says(holder, "has_namesake")).text);
+        terminal_put_safe(out, human_member(id, name, answer_is_true(holder, "has_namesake")).text);
     }
     return id != 0;
 }

@@ -26,13 +26,13 @@ struct listed_lock {
     bool is_service, has_units, is_paused, is_stopping, is_starting, is_stuck;
     bool is_failing;     /* the holder's check fails, and it stays as the last resort */
     bool follows_leader; /* the lock candidate on each new leader asks for the lock */
-    bool has_differing;  /* a host in the queue has other addresses or units than the holder */
+    bool has_differing_settings;  /* a host in the queue has other addresses or units than the holder */
     const json_t *units; /* the names of the systemd units; may be NULL */
     uint64_t age_ms;     /* of the holder. UINT64_MAX: not known */
-    /* member ids; `last_on` had the last holder, if `pause --stop` keeps the lock free */
-    uint32_t paused_on, last_on;
+    /* member ids; `last_held_on` had the last holder, if `pause --stop` keeps the lock free */
+    uint32_t paused_on, last_held_on;
     uint64_t standbys;
-    bool is_cut; /* more candidates wait than `waiting` lists */
+    bool is_waiting_truncated; /* more candidates wait than `waiting` lists */
     uint32_t waiting[LISTED_HOSTS_MAX], waiting_count;
     struct listed_host unready[LISTED_HOSTS_MAX];
     uint32_t unready_count;
@@ -40,7 +40,7 @@ struct listed_lock {
 
 struct locks_view { /* all zeros if there is no answer; owns everything that its locks point to */
     json_t *answer;
-    json_t *places;            /* maps a label to its index in `locks` */
+    json_t *index_by_label;            /* maps a label to its index in `locks` */
     struct listed_lock *locks; /* the free ones come first */
     uint32_t count, capacity;
 };
@@ -49,7 +49,7 @@ call_fn locks_list; /* fetches all pages of `locks`, and merges them into one an
 
 /* Replaces the view's contents with the decoded `answer`, and takes over that reference. Frees the
  * previous answer. NULL clears the view. */
-void locks_view_take(struct locks_view *v, json_t *answer);
+void locks_view_set(struct locks_view *v, json_t *answer);
 /* Returns the lock with this label. If it is not listed, returns a free lock without a name. */
 const struct listed_lock *locks_view_find(const struct locks_view *v, const char *label);
 

@@ -263,7 +263,7 @@ static const struct {
     const char *command;
     enum option_id option;
     const char *help;
-} own_helps[] = {
+} help_overrides[] = {
     {"lock", OPT_DRY_RUN, "show and check the options and the file, and take no lock"},
     {"lock", OPT_FORCE, "take --address even if another host answers for it"},
     {"lock", OPT_CHECK_START,
@@ -316,9 +316,9 @@ static const struct {
 
 const char *options_help(const struct command *command, enum option_id id)
 {
-    for (size_t i = 0; i < sizeof own_helps / sizeof own_helps[0]; i++) {
-        if (own_helps[i].option == id && strcmp(own_helps[i].command, command->name) == 0) {
-            return own_helps[i].help;
+    for (size_t i = 0; i < sizeof help_overrides / sizeof help_overrides[0]; i++) {
+        if (help_overrides[i].option == id && strcmp(help_overrides[i].command, command->name) == 0) {
+            return help_overrides[i].help;
         }
     }
     return ctl_options[id].help;
@@ -333,7 +333,7 @@ struct parser {
     bool unknown;   /* the command is unknown, so the words after it are ignored */
     struct invocation *inv;
     struct ctl_error *error; /* its code is 0 until the first mistake */
-    bool is_key;             /* the value comes from a lock's file */
+    bool is_from_file;             /* the value comes from a lock's file */
 };
 
 static bool option_applies(const struct command *command, enum option_id id)
@@ -343,7 +343,7 @@ static bool option_applies(const struct command *command, enum option_id id)
 
 /* Records a usage error, unless there is one already, because later mistakes are often caused by
  * the first. */
-#define MISTAKE(p, ...)                                                                            \
+#define USAGE_ERROR(p, ...)                                                                            \
     do {                                                                                           \
         if ((p)->error->code == 0) {                                                               \
             (void)ctl_fail((p)->error, -RD_EUSAGE, __VA_ARGS__);                                   \
@@ -353,10 +353,10 @@ static bool option_applies(const struct command *command, enum option_id id)
 /* Returns the prefix of an option's name in a message: "--", or "" for a key in a lock's file. */
 static const char *dashes(const struct parser *p)
 {
-    return p->is_key ? "" : "--";
+    return p->is_from_file ? "" : "--";
 }
 
-static void take_choice(struct parser *p, const struct option *o, const char *text,
+static void parse_choice(struct parser *p, const struct option *o, const char *text,
                         uint64_t *number)
 {
     char list[128] = "";
@@ -369,7 +369,7 @@ static void take_choice(struct parser *p, const struct option *o, const char *te
         size_t used = strlen(list);
         (void)snprintf(list + used, sizeof list - used, "%s%s", i ? ", " : "", o->choices[i]);
     }
-    MISTAKE(p, "%s%s: '%s' is not one of: %s", dashes(p), o->name, text, list);
+    USAGE_ERROR(p, "%s%s: '%s' is not one of: %s", dashes(p), o->name, text, list);
 }
 
 static bool is_month(const char *text)
@@ -385,7 +385,7 @@ bool options_may_mean_months(const char *duration)
     return strcmp(duration + strspn(duration, "0123456789. "), "M") == 0;
 }
 
-static void take_duration(struct parser *p, const struct option *o, const char *text,
+static void parse_duration(struct parser *p, const struct option *o, const char *text,
                           uint64_t *number)
 {
     const bool is_long = o->low >= 1000;
@@ -396,12 +396,12 @@ static void take_duration(struct parser *p, const struct option *o, const char *
     uint64_t v = 0;
 
     if (is_history && options_may_mean_months(text)) {
-        MISTAKE(p, "the unit M of --since could mean minutes, or months as for systemd: write m, "
+        USAGE_ERROR(p, "the unit M of --since could mean minutes, or months as for systemd: write m, "
                    "or days as in 30d");
         return;
     }
     if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
-        MISTAKE(p,
+        USAGE_ERROR(p,
                 "%s%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
                 "h with its unit, as in %s",
                 dashes(p), o->name, text, is_long ? o->low / 1000 : o->low, is_long ? "s" : "ms",
@@ -411,7 +411,7 @@ static void take_duration(struct parser *p, const struct option *o, const char *
     *number = v;
 }
 
-static void take_number(struct parser *p, const struct option *o, const char *text,
+static void parse_number(struct parser *p, const struct option *o, const char *text,
                         uint64_t *number)
 {
     uint64_t v = 0;
@@ -419,12 +419,12 @@ static void take_number(struct parser *p, const struct option *o, const char *te
                                       : units_parse_number(text, 0, UINT64_MAX, &v);
 
     if (code) {
-        MISTAKE(p, "%s%s: '%s' is not a %s", dashes(p), o->name, text,
+        USAGE_ERROR(p, "%s%s: '%s' is not a %s", dashes(p), o->name, text,
                 o->kind == OPTION_SIZE ? "size, as in 128 or 4K" : "number");
     } else if (v < o->low) {
-        MISTAKE(p, "%s%s: '%s' is below the minimum, %" PRIu64, dashes(p), o->name, text, o->low);
+        USAGE_ERROR(p, "%s%s: '%s' is below the minimum, %" PRIu64, dashes(p), o->name, text, o->low);
     } else if (v > o->high) {
-        MISTAKE(p, "%s%s: '%s' is above the limit, %" PRIu64, dashes(p), o->name, text, o->high);
+        USAGE_ERROR(p, "%s%s: '%s' is above the limit, %" PRIu64, dashes(p), o->name, text, o->high);
     } else {
         *number = v;
     }
@@ -495,7 +495,7 @@ static void add_value(struct parser *p, enum option_id id, struct option_values 
     const int most = id == OPT_UNIT ? OPTION_UNITS_MAX : OPTION_VALUES_MAX;
 
     if ((int)values->count == most) {
-        MISTAKE(p, "%s%s: '%s' is one too many; a lock can have at most %d", dashes(p),
+        USAGE_ERROR(p, "%s%s: '%s' is one too many; a lock can have at most %d", dashes(p),
                 ctl_options[id].name, p->inv->text[id], most);
     } else {
         values->line[values->count] = p->line;
@@ -507,7 +507,7 @@ static void add_value(struct parser *p, enum option_id id, struct option_values 
 
 /* Returns an option's value without quotes and a trailing comment, which are removed in place. A
  * key, lock name, value or script is returned unchanged. */
-static const char *read_typed(enum option_id id, char *typed)
+static const char *unquote_value(enum option_id id, char *typed)
 {
     const unsigned how = ctl_options[id].kind == OPTION_TEXT ? TYPED_TEXT | TYPED_PATH : 0;
 
@@ -518,7 +518,7 @@ static const char *read_typed(enum option_id id, char *typed)
 
 /* Validates the value of an option and stores it in the invocation. `given` is NULL for a flag
  * without a value. */
-static void take_value(struct parser *p, enum option_id id, const char *given)
+static void parse_value(struct parser *p, enum option_id id, const char *given)
 {
     const struct option *o = &ctl_options[id];
     uint64_t *number = &p->inv->number[id];
@@ -533,47 +533,47 @@ static void take_value(struct parser *p, enum option_id id, const char *given)
     switch (o->kind) {
     case OPTION_FLAG: /* --json=no has the same effect as no --json */
         if (given && units_parse_yes_no(given, &p->inv->set[id])) {
-            MISTAKE(p, "%s%s: '%s' is neither yes nor no", dashes(p), o->name, given);
+            USAGE_ERROR(p, "%s%s: '%s' is neither yes nor no", dashes(p), o->name, given);
         }
         break;
     case OPTION_TEXT:
         if (!text[0] && id != OPT_VALUE) {
-            MISTAKE(p, "%s%s: the value is empty", dashes(p), o->name);
+            USAGE_ERROR(p, "%s%s: the value is empty", dashes(p), o->name);
         } else if (id == OPT_VALUE && password_is_in(text)) {
-            MISTAKE(p, "--value " PASSWORD_REFUSAL);
+            USAGE_ERROR(p, "--value " PASSWORD_REFUSAL);
         } else if (id == OPT_LABEL && strlen(text) >= INSTANCE_LABEL_SIZE) {
-            MISTAKE(p, "--label has %zu bytes, and the limit is %d. Shorten it", strlen(text),
+            USAGE_ERROR(p, "--label has %zu bytes, and the limit is %d. Shorten it", strlen(text),
                     INSTANCE_LABEL_SIZE - 1);
         }
         break;
     case OPTION_NUMBER:
     case OPTION_SIZE:
         if (!o->choices || strcasecmp(o->choices[0], text) != 0) {
-            take_number(p, o, text, number);
+            parse_number(p, o, text, number);
         }
         break;
     case OPTION_DURATION:
         if (id != OPT_EVERY || !is_month(text)) { /* a month is the number 0 */
-            take_duration(p, o, text, number);
+            parse_duration(p, o, text, number);
         }
         break;
     case OPTION_CHOICE:
-        take_choice(p, o, text, number);
+        parse_choice(p, o, text, number);
         break;
     }
 }
 
-int options_take(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
+int options_set_value(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
                  struct ctl_error *e)
 {
     e->code = 0;
-    take_value(&(struct parser){.inv = inv, .line = line, .error = e, .is_key = true}, id, text);
+    parse_value(&(struct parser){.inv = inv, .line = line, .error = e, .is_from_file = true}, id, text);
     return e->code;
 }
 
 /* Returns the command's option with this name of `size` bytes, or with this letter if `size` is 0.
  * Returns OPT_COUNT if there is none. Options of different commands may have the same name. */
-static enum option_id find(const struct command *command, const char *name, size_t size)
+static enum option_id find_option(const struct command *command, const char *name, size_t size)
 {
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
         const struct option *o = &ctl_options[id];
@@ -594,17 +594,17 @@ static void unknown_option(struct parser *p, const char *word)
         strcmp(word, "--lock") == 0 || strncmp(word, "--lock=", strlen("--lock=")) == 0;
 
     if (c && is_lock && c->names_lock) {
-        MISTAKE(p,
+        USAGE_ERROR(p,
                 "this command does not take the option '%s': give the name without --lock, as in "
                 "raftctl %s NAME",
                 word, c->name);
     } else if (c) {
-        MISTAKE(p,
+        USAGE_ERROR(p,
                 "this command does not take the option '%s' (write -- before a value that begins "
                 "with -)",
                 word);
     } else {
-        MISTAKE(p,
+        USAGE_ERROR(p,
                 "unknown option '%s' before the command (a command's own options stand after it)",
                 word);
     }
@@ -612,7 +612,7 @@ static void unknown_option(struct parser *p, const char *word)
 
 /* Parses one option and its value. The value is `inside`, a part of the option's word, or the next
  * word if `inside` is NULL. */
-static void take_option(struct parser *p, enum option_id id, const char *word, char *inside)
+static void parse_option(struct parser *p, enum option_id id, const char *word, char *inside)
 {
     if (id >= OPT_COUNT) {
         unknown_option(p, word);
@@ -620,45 +620,45 @@ static void take_option(struct parser *p, enum option_id id, const char *word, c
     }
     const struct option *o = &ctl_options[id];
     if (!o->value) {
-        take_value(p, id, inside ? read_typed(id, inside) : NULL);
+        parse_value(p, id, inside ? unquote_value(id, inside) : NULL);
         return;
     }
     if (!inside) {
         if (p->at == p->count) {
-            MISTAKE(p, "--%s needs a value: --%s %s", o->name, o->name, o->value);
+            USAGE_ERROR(p, "--%s needs a value: --%s %s", o->name, o->name, o->value);
             return;
         }
         inside = p->words[p->at++];
     }
     if (id >= OPT_GLOBALS && p->inv->set[id] && !options_values(p->inv, id)) {
-        MISTAKE(p, "--%s is given twice", o->name); /* it is not clear which one was meant */
+        USAGE_ERROR(p, "--%s is given twice", o->name); /* it is not clear which one was meant */
         return;
     }
-    take_value(p, id, read_typed(id, inside));
+    parse_value(p, id, unquote_value(id, inside));
 }
 
-static void take_long(struct parser *p, char *word)
+static void parse_long(struct parser *p, char *word)
 {
     char *equals = strchr(word, '=');
     size_t size = equals ? (size_t)(equals - word) - 2 : strlen(word) - 2;
 
-    take_option(p, find(p->inv->command, word + 2, size), word, equals ? equals + 1 : NULL);
+    parse_option(p, find_option(p->inv->command, word + 2, size), word, equals ? equals + 1 : NULL);
 }
 
 /* Parses a word of short options, as in -q, -s PATH, -sPATH or -qs PATH. */
-static void take_letters(struct parser *p, char *word)
+static void parse_letters(struct parser *p, char *word)
 {
     for (char *c = word + 1; *c; c++) {
-        enum option_id id = find(p->inv->command, c, 0);
+        enum option_id id = find_option(p->inv->command, c, 0);
         bool with_value = id < OPT_COUNT && ctl_options[id].value;
-        take_option(p, id, word, with_value && c[1] ? c + 1 : NULL);
+        parse_option(p, id, word, with_value && c[1] ? c + 1 : NULL);
         if (id == OPT_COUNT || with_value) {
             return;
         }
     }
 }
 
-static void take_command(struct parser *p, const char *word)
+static void parse_command(struct parser *p, const char *word)
 {
     p->inv->command = p->unknown ? NULL : command_find(p->commands, word);
     if (p->inv->command || p->error->code) {
@@ -668,9 +668,9 @@ static void take_command(struct parser *p, const char *word)
     const char *near =
         command_nearest(p->commands, word, p->at < p->count ? p->words[p->at] : NULL);
     if (near) {
-        MISTAKE(p, "there is no command '%s'; did you mean '%s'?", word, near);
+        USAGE_ERROR(p, "there is no command '%s'; did you mean '%s'?", word, near);
     } else {
-        MISTAKE(p, "there is no command '%s'", word);
+        USAGE_ERROR(p, "there is no command '%s'", word);
     }
 }
 
@@ -680,18 +680,18 @@ static void unexpected_argument(struct parser *p, const char *word)
     const bool is_watch = strcmp(inv->command->name, "watch") == 0;
 
     if (strcmp(inv->command->name, "join") == 0) {
-        MISTAKE(p, INVITATION_REFUSAL);
+        USAGE_ERROR(p, INVITATION_REFUSAL);
     } else if (inv->args_count && strcmp(inv->command->name, "transfer") != 0) {
-        MISTAKE(p, "unexpected argument '%s' (quote a value that has spaces)", word);
+        USAGE_ERROR(p, "unexpected argument '%s' (quote a value that has spaces)", word);
     } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
-        MISTAKE(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word,
+        USAGE_ERROR(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word,
                 shell_word(word).text, is_watch ? "; for keys: watch-key" : "");
     } else {
-        MISTAKE(p, "unexpected argument '%s'%s", word, is_watch ? " (for keys: watch-key)" : "");
+        USAGE_ERROR(p, "unexpected argument '%s'%s", word, is_watch ? " (for keys: watch-key)" : "");
     }
 }
 
-static void take_argument(struct parser *p, const char *word)
+static void parse_argument(struct parser *p, const char *word)
 {
     struct invocation *inv = p->inv;
     const struct command_args args = command_args(inv->command);
@@ -703,7 +703,7 @@ static void take_argument(struct parser *p, const char *word)
         return;
     }
     if (args.rest && p->only_args) {
-        MISTAKE(p, "an argument is missing before --: %s", inv->command->args);
+        USAGE_ERROR(p, "an argument is missing before --: %s", inv->command->args);
     }
     if (inv->args_count == args.max) {
         unexpected_argument(p, word);
@@ -720,7 +720,7 @@ static void check_complete(struct parser *p)
         return;
     }
     if (!inv->command) {
-        MISTAKE(p, "a command is missing");
+        USAGE_ERROR(p, "a command is missing");
         return;
     }
     const bool needs_one_less = inv->set[OPT_VIP] || inv->set[OPT_ATTACH] ||
@@ -728,11 +728,11 @@ static void check_complete(struct parser *p)
                                 inv->set[OPT_CLEAN_UP] || inv->set[OPT_RELOAD] ||
                                 inv->set[OPT_FREE_UNITS] || inv->set[OPT_FORGET];
     if (inv->args_count + needs_one_less < command_args(inv->command).min) {
-        MISTAKE(p, "an argument is missing: %s", inv->command->args);
+        USAGE_ERROR(p, "an argument is missing: %s", inv->command->args);
     }
     for (const enum option_id *o = inv->command->required; *o != OPT_END; o++) {
         if (!inv->set[*o]) {
-            MISTAKE(p, "--%s %s is missing", ctl_options[*o].name, ctl_options[*o].value);
+            USAGE_ERROR(p, "--%s %s is missing", ctl_options[*o].name, ctl_options[*o].value);
         }
     }
 }
@@ -761,14 +761,14 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
         if (is_option && strcmp(word, "--") == 0) {
             p.only_args = true;
         } else if (is_option && word[1] == '-') {
-            take_long(&p, word);
+            parse_long(&p, word);
         } else if (is_option) {
-            take_letters(&p, word);
+            parse_letters(&p, word);
         } else {
             if (out->command) {
-                take_argument(&p, word);
+                parse_argument(&p, word);
             } else {
-                take_command(&p, word);
+                parse_command(&p, word);
             }
         }
     }

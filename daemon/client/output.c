@@ -19,11 +19,11 @@ static struct {
     bool never_blocks;
     uint64_t dropped; /* lines dropped since the last one that was written */
     bool is_cut;      /* only a part of the last line was written */
-} sink;
+} stderr_state;
 
 void ctl_never_block(void)
 {
-    sink.never_blocks = true;
+    stderr_state.never_blocks = true;
 }
 
 /* Writes as much of `text` as the descriptor accepts before `until`, and returns the number of
@@ -55,27 +55,27 @@ static size_t write_until(int fd, const struct buf *text, mono_ms until)
 
 /* Writes a line to stderr, or counts it as dropped if stderr stays full for `wait_ms`. If earlier
  * lines were dropped, a line with their number comes first. */
-static void say_or_drop(const char *line, uint64_t wait_ms)
+static void write_or_drop_line(const char *line, uint64_t wait_ms)
 {
     struct buf text = BUF_INIT;
 
-    if (sink.dropped) {
+    if (stderr_state.dropped) {
         buf_printf(&text,
                    "%sraftctl: lines are missing here, because stderr was full: %" PRIu64 "\n",
-                   sink.is_cut ? "\n" : "", sink.dropped);
+                   stderr_state.is_cut ? "\n" : "", stderr_state.dropped);
     }
     buf_printf(&text, "%s\n", line);
     const size_t done = write_until(STDERR_FILENO, &text, ctl_deadline(wait_ms));
-    sink.dropped = done == text.size ? 0 : sink.dropped + 1;
-    sink.is_cut = done ? text.data[done - 1] != '\n' : sink.is_cut;
+    stderr_state.dropped = done == text.size ? 0 : stderr_state.dropped + 1;
+    stderr_state.is_cut = done ? text.data[done - 1] != '\n' : stderr_state.is_cut;
     buf_done(&text);
 }
 
 /* Writes a line to stderr, and frees it. `wait_ms` counts only after ctl_never_block(). */
-static void say_line(struct buf *line, uint64_t wait_ms)
+static void print_stderr_line(struct buf *line, uint64_t wait_ms)
 {
-    if (sink.never_blocks) {
-        say_or_drop(buf_str(line), wait_ms);
+    if (stderr_state.never_blocks) {
+        write_or_drop_line(buf_str(line), wait_ms);
     } else {
         (void)fprintf(stderr, "%s\n", buf_str(line));
     }
@@ -88,7 +88,7 @@ static int put_piece(const char *piece, size_t size, void *out)
     return 0;
 }
 
-json_t *ctl_number(uint64_t number)
+json_t *ctl_json_number(uint64_t number)
 {
     return json_integer((json_int_t)number);
 }
@@ -107,7 +107,7 @@ void ctl_put_new_json(json_t *value, struct buf *out)
 void ctl_error_json(const struct ctl_error *e, struct buf *out)
 {
     json_t *leader = e->leader ? json_integer(e->leader) : NULL;
-    json_t *line = e->line ? ctl_number(e->line) : NULL;
+    json_t *line = e->line ? ctl_json_number(e->line) : NULL;
     ctl_put_new_json(json_pack("{s:{s:s, s:s, s:o?, s:o*}}", "error", "code",
                                ctl_code_name(e->code), "message", e->message, "leader", leader,
                                "line", line),
@@ -119,7 +119,7 @@ static void report_json(const struct ctl *ctl, const struct ctl_error *e)
     struct buf out = BUF_INIT;
 
     ctl_error_json(e, &out);
-    if (sink.never_blocks && !isatty(STDOUT_FILENO)) {
+    if (stderr_state.never_blocks && !isatty(STDOUT_FILENO)) {
         buf_put_u8(&out, '\n');
         (void)write_until(STDOUT_FILENO, &out, ctl_deadline(REPORT_WAIT_MS));
         buf_done(&out);
@@ -128,10 +128,10 @@ static void report_json(const struct ctl *ctl, const struct ctl_error *e)
     }
 }
 
-int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_error *e)
+int ctl_report_error(const struct ctl *ctl, const char *command, const struct ctl_error *e)
 {
     /* A bad command line, and a raftd that does not answer, need no code. */
-    const bool has_code = e->code != -RD_EUSAGE && e->code != -RD_EDAEMON && !e->is_routine;
+    const bool has_code = e->code != -RD_EUSAGE && e->code != -RD_EDAEMON && !e->hides_code;
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
@@ -142,7 +142,7 @@ int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_erro
         if (e->leader && e->code == -RD_ENOT_LEADER) {
             buf_printf(&out, " (the leader is node %u)", e->leader);
         }
-        say_line(&out, REPORT_WAIT_MS);
+        print_stderr_line(&out, REPORT_WAIT_MS);
     }
     return e->status ? e->status : err_exit_ctl(e->code);
 }
@@ -153,7 +153,7 @@ __attribute__((format(printf, 2, 0))) static void put_line(struct buf *text, con
     buf_vprintf(text, format, args);
     size_t size = strlen(buf_str(text));
     utf8_make_printable(text->data, size);
-    say_line(text, 0);
+    print_stderr_line(text, 0);
 }
 
 void ctl_note(const struct ctl *ctl, const char *format, ...)
@@ -169,7 +169,7 @@ void ctl_note(const struct ctl *ctl, const char *format, ...)
     va_end(args);
 }
 
-void ctl_say(struct buf *words)
+void ctl_print_stderr(struct buf *words)
 {
     if (words->size) { /* an empty buffer may have no data */
         (void)fwrite(words->data, 1, words->size, stderr);
@@ -212,7 +212,7 @@ int ctl_write_line(struct buf *out, struct ctl_error *e)
 
 int ctl_print_result(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
 {
-    if (!ctl->streams) {
+    if (!ctl->stdout_is_data) {
         return ctl_print_line(out, e);
     }
     (void)fprintf(stderr, "%s\n", buf_str(out));

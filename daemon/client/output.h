@@ -36,7 +36,7 @@ int ctl_printf(struct ctl_error *e, const char *format, ...) __attribute__((form
  * or -errno. */
 int ctl_read(struct buf *in, size_t size);
 
-json_t *ctl_number(uint64_t number); /* returns a new JSON integer */
+json_t *ctl_json_number(uint64_t number); /* returns a new JSON integer */
 
 /* Appends a value as compact JSON. */
 void ctl_put_json(const json_t *value, struct buf *out);
@@ -47,11 +47,11 @@ void ctl_error_json(const struct ctl_error *e, struct buf *out);
 
 /* Prints the error of a command, as text or JSON, and returns the exit status. `command` is NULL if
  * the command line named no valid command. */
-int ctl_report(const struct ctl *ctl, const char *command, const struct ctl_error *e);
+int ctl_report_error(const struct ctl *ctl, const char *command, const struct ctl_error *e);
 
 /* Makes output to stderr non-blocking, for a command on which a service depends, and for the
  * processes that it forks. A note or a warning is then dropped if stderr is full, and a later line
- * says how many were dropped. ctl_report() waits for at most two seconds. */
+ * says how many were dropped. ctl_report_error() waits for at most two seconds. */
 void ctl_never_block(void);
 
 /* Prints a note on stderr, unless -q is given. */
@@ -62,6 +62,6 @@ void ctl_note(const struct ctl *ctl, const char *format, ...) __attribute__((for
 void ctl_warn(const char *command, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Writes a text to stderr unchanged, and frees it. */
-void ctl_say(struct buf *text);
+void ctl_print_stderr(struct buf *text);
 
 #endif

@@ -47,14 +47,14 @@ static void put_step(const char *step, const json_t *progress, struct buf *out)
         buf_put_str(out, "waiting for a majority to store the change");
     } else if (strcmp(step, "catching_up") == 0) {
         put_catching_up(progress, out);
-    } else if (answer_says(progress, "stopping")) {
+    } else if (answer_is_true(progress, "stopping")) {
         buf_put_str(out, "waiting until the program of raftctl exec has stopped");
     } else { /* also handing_over: if the leader is removed, `id` is not the receiver */
         put_name(step, out);
     }
 }
 
-static void describe(struct progress_line *p, const void *json, size_t json_size)
+static void parse_report(struct progress_line *p, const void *json, size_t json_size)
 {
     json_t *answer = json_loadb(json, json_size, JSON_ALLOW_NUL, NULL);
     const json_t *progress = json_object_get(answer, "progress");
@@ -79,32 +79,32 @@ static bool is_shown(const struct progress_line *p)
     return p->shown.size == p->text.size && memcmp(p->shown.data, p->text.data, p->text.size) == 0;
 }
 
-void progress_await(struct progress_line *p, const char *words)
+void progress_set_waiting_text(struct progress_line *p, const char *words)
 {
     if (p->style == PROGRESS_TERMINAL) {
         p->text.size = 0;
         buf_put_str(&p->text, words);
-        p->waits = !is_shown(p);
+        p->is_pending = !is_shown(p);
     }
 }
 
-void progress_take(struct progress_line *p, const void *json, size_t json_size, uint64_t now,
+void progress_handle_report(struct progress_line *p, const void *json, size_t json_size, uint64_t now,
                    struct buf *out)
 {
     if (p->style == PROGRESS_SILENT) {
         return;
     }
-    describe(p, json, json_size);
-    p->heard = true;
-    p->waits = !is_shown(p);
+    parse_report(p, json, json_size);
+    p->has_report = true;
+    p->is_pending = !is_shown(p);
     progress_tick(p, now, out);
 }
 
 uint64_t progress_due(const struct progress_line *p)
 {
-    uint64_t due = p->began + (p->heard ? PROGRESS_CALM_MS : PROGRESS_UNHEARD_MS);
+    uint64_t due = p->began + (p->has_report ? PROGRESS_DELAY_MS : PROGRESS_NO_REPORT_MS);
 
-    if (!p->waits) {
+    if (!p->is_pending) {
         return UINT64_MAX;
     }
     if (p->style == PROGRESS_LINES && p->shown.size && strcmp(p->step, p->shown_step) == 0 &&
@@ -131,11 +131,11 @@ static void put_line(struct progress_line *p, struct buf *out)
 
 void progress_tick(struct progress_line *p, uint64_t now, struct buf *out)
 {
-    if (!p->waits || now < progress_due(p)) {
+    if (!p->is_pending || now < progress_due(p)) {
         return;
     }
     put_line(p, out);
-    p->waits = false;
+    p->is_pending = false;
     p->shown_at = now;
     memcpy(p->shown_step, p->step, sizeof p->shown_step);
     p->shown.size = 0;

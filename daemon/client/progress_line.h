@@ -1,8 +1,8 @@
 /* progress_line.h - shows the progress of a command while it waits.
  *
- * Nothing is shown in the first PROGRESS_CALM_MS, so a quick command prints no progress. After
- * that, the reports of raftd are shown. If there is none within PROGRESS_UNHEARD_MS, a terminal
- * shows the text of progress_await().
+ * Nothing is shown in the first PROGRESS_DELAY_MS, so a quick command prints no progress. After
+ * that, the reports of raftd are shown. If there is none within PROGRESS_NO_REPORT_MS, a terminal
+ * shows the text of progress_set_waiting_text().
  *
  * A terminal shows one line, which is overwritten, and removed at the end. Other outputs get a new
  * line for each step. If the text changes within a step, they get at most one new line every
@@ -19,8 +19,8 @@
 #include "base/buf.h"
 
 enum {
-    PROGRESS_CALM_MS = 200,
-    PROGRESS_UNHEARD_MS = 2000,
+    PROGRESS_DELAY_MS = 200,
+    PROGRESS_NO_REPORT_MS = 2000,
     PROGRESS_EVERY_MS = 2000,
     PROGRESS_STEP_SIZE = 41,
 };
@@ -34,8 +34,8 @@ enum progress_style {
 struct progress_line {
     enum progress_style style;
     uint64_t began;
-    bool heard; /* raftd has reported progress */
-    bool waits; /* the newest text is not shown yet */
+    bool has_report; /* raftd has reported progress */
+    bool is_pending; /* the newest text is not shown yet */
     char step[PROGRESS_STEP_SIZE];
     struct buf text;
     uint64_t shown_at; /* when a text was last shown */
@@ -47,12 +47,12 @@ void progress_begin(struct progress_line *p, enum progress_style style, uint64_t
 
 /* Sets the text that a terminal shows until raftd reports progress. Each byte of it has to take one
  * column. */
-void progress_await(struct progress_line *p, const char *words);
+void progress_set_waiting_text(struct progress_line *p, const char *words);
 
 /* Handles a progress report of raftd, {"progress":{...}}, and appends any output that is due to
  * `out`. Anything else is shown as an unknown step. A step that only a newer raftd knows is shown
  * by its name. */
-void progress_take(struct progress_line *p, const void *json, size_t json_size, uint64_t now,
+void progress_handle_report(struct progress_line *p, const void *json, size_t json_size, uint64_t now,
                    struct buf *out);
 
 /* Returns the time at which progress_tick() has to be called next, or UINT64_MAX if there is

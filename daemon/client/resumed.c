@@ -14,14 +14,14 @@ enum { RETRY_EVERY_MS = 100 };
 static int take_reply(struct resumable_stream *w, const struct admin_reply *reply, struct ctl_error *e)
 {
     if (reply->code) {
-        return command_refused(w->command, reply, e);
+        return command_fail_refused(w->command, reply, e);
     }
     json_t *json = client_json(reply);
-    int code = json ? w->take(w, json, e) : command_unreadable(w->ctl, e);
+    int code = json ? w->on_reply(w, json, e) : command_fail_unreadable(w->ctl, e);
 
     json_decref(json);
     w->has_begun = true;
-    w->is_away = false;
+    w->is_interrupted = false;
     return code;
 }
 
@@ -51,8 +51,8 @@ static int watch_again(struct resumable_stream *w, struct ctl_error *e)
 {
     struct pollfd reader = {.fd = STDOUT_FILENO};
 
-    if (!w->is_away) {
-        w->is_away = true;
+    if (!w->is_interrupted) {
+        w->is_interrupted = true;
         ctl_note(w->ctl, "raftd at %s has %s: waiting for it", w->ctl->socket,
                  e->code == -RD_ENO_QUORUM   ? "no quorum"
                  : e->code == -RD_ENO_LEADER ? "fallen behind its leader"
@@ -66,11 +66,11 @@ static int watch_again(struct resumable_stream *w, struct ctl_error *e)
 
 /* -RD_ETOO_LARGE is retried during an interruption, because after a restart of raftd other sidecars
  * may have used up its limit. */
-int resumed_run(struct resumable_stream *w, struct ctl_error *e)
+int resumable_stream_run(struct resumable_stream *w, struct ctl_error *e)
 {
     int code = watch_once(w, e);
 
-    while (w->has_begun && (ctl_may_pass(code) || (w->is_away && code == -RD_ETOO_LARGE))) {
+    while (w->has_begun && (ctl_is_transient(code) || (w->is_interrupted && code == -RD_ETOO_LARGE))) {
         code = watch_again(w, e);
     }
     admin_request_done(&w->request);

@@ -18,14 +18,14 @@ void service_put_cause(const json_t *cause, const char *before, struct buf *out)
 
     if (text) {
         buf_put_str(out, before);
-        terminal_safe(out, text);
+        terminal_put_safe(out, text);
         service_put_output(cause, ", ", out);
     }
 }
 
 bool service_has_failed(const json_t *record)
 {
-    return answer_is(record, "state", "down") || answer_says(record, "critical");
+    return answer_is(record, "state", "down") || answer_is_true(record, "critical");
 }
 
 void service_put_outage(const json_t *record, struct buf *out)

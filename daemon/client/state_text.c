@@ -5,16 +5,16 @@
 
 #include "client/answer.h"
 
-bool lock_state_is(const json_t *answer)
+bool answer_is_lock_state(const json_t *answer)
 {
     return json_object_get(answer, "lock") || json_object_get(answer, "lock_base64");
 }
 
-void state_put_words(struct buf *out, const char *name)
+void state_put_name(struct buf *out, const char *name)
 {
     size_t at = out->size;
 
-    terminal_safe(out, name);
+    terminal_put_safe(out, name);
     for (; at < out->size; at++) {
         out->data[at] = out->data[at] == '_' ? ' ' : out->data[at];
     }
@@ -26,19 +26,19 @@ static bool is_outside(const char *state)
            strcmp(state, "joining") == 0 || strcmp(state, "removed") == 0;
 }
 
-void render_where(const json_t *answer, struct buf *out)
+void state_put_summary(const json_t *answer, struct buf *out)
 {
     const json_t *leader = json_object_get(answer, "leader");
 
-    if (lock_state_is(answer)) {
-        terminal_safe(out, answer_or_dash(answer, "reason"));
+    if (answer_is_lock_state(answer)) {
+        terminal_put_safe(out, answer_or_dash(answer, "reason"));
         return;
     }
     buf_put_str(out, "this node is ");
-    state_put_words(out, answer_or_dash(answer, "state"));
+    state_put_name(out, answer_or_dash(answer, "state"));
     buf_printf(out, " in term %" PRIu64 ", ", answer_number(answer, "term", 0));
     if (json_is_object(leader)) {
-        terminal_printf(out, "%s leads", answer_node(NULL, leader).text);
+        terminal_printf(out, "%s leads", answer_label_of_object(NULL, leader).text);
     } else {
         const char *reason = answer_text(answer, "reason");
 

@@ -37,7 +37,7 @@ void terminal_use_locale(void)
     }
 }
 
-wchar_t terminal_take(const char **text)
+wchar_t terminal_next_char(const char **text)
 {
     wchar_t c = take_char(text);
 
@@ -46,7 +46,7 @@ wchar_t terminal_take(const char **text)
 
 static size_t take_width(const char **text)
 {
-    return (size_t)wcwidth(terminal_take(text));
+    return (size_t)wcwidth(terminal_next_char(text));
 }
 
 size_t terminal_width(const char *text)
@@ -86,7 +86,7 @@ void terminal_cut(struct buf *out, const char *text, size_t columns)
     terminal_fill(out, '.', columns - width);
 }
 
-void terminal_safe(struct buf *out, const char *text)
+void terminal_put_safe(struct buf *out, const char *text)
 {
     while (*text) {
         const char *begin = text;
@@ -108,7 +108,7 @@ void terminal_printf(struct buf *out, const char *format, ...)
     buf_vprintf(&text, format, args);
     va_end(args);
     text.size -= is_line;
-    terminal_safe(out, buf_str(&text));
+    terminal_put_safe(out, buf_str(&text));
     buf_put_str(out, is_line ? "\n" : "");
     buf_done(&text);
 }
@@ -155,7 +155,7 @@ void table_cell(struct table *t, const char *format, ...)
     va_start(args, format);
     buf_vprintf(&text, format, args);
     va_end(args);
-    terminal_safe(&t->cells, buf_str(&text));
+    terminal_put_safe(&t->cells, buf_str(&text));
     buf_put_u8(&t->cells, 0);
     buf_done(&text);
 }
@@ -173,9 +173,9 @@ static size_t table_hide(const struct table *t, const size_t *widths, bool *hidd
     if (t->width_max == 0 || width + gaps <= t->width_max) {
         return 2;
     }
-    for (uint32_t i = 0; i < t->columns && t->spare[i] && width > t->width_max; i++) {
-        hidden[t->spare[i]] = true;
-        width -= widths[t->spare[i]] + 1;
+    for (uint32_t i = 0; i < t->columns && t->droppable[i] && width > t->width_max; i++) {
+        hidden[t->droppable[i]] = true;
+        width -= widths[t->droppable[i]] + 1;
     }
     return 1;
 }

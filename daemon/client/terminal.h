@@ -9,7 +9,7 @@
 #include "base/buf.h"
 
 /* Appends an untrusted text, with each control character replaced by '?'. */
-void terminal_safe(struct buf *out, const char *text);
+void terminal_put_safe(struct buf *out, const char *text);
 /* Appends a formatted text, with each control character replaced by '?'. A newline at the end of
  * the format is kept. */
 void terminal_printf(struct buf *out, const char *format, ...)
@@ -28,7 +28,7 @@ void terminal_use_locale(void);
 
 /* Returns the next character of a UTF-8 text, or '?' if the locale cannot show it, and advances
  * `*text`. */
-wchar_t terminal_take(const char **text);
+wchar_t terminal_next_char(const char **text);
 
 /* Returns the number of terminal columns that a text takes. */
 size_t terminal_width(const char *text);
@@ -54,9 +54,9 @@ enum { TABLE_COLUMNS_MAX = 12 };
 struct table {
     uint32_t columns;
     bool right[TABLE_COLUMNS_MAX]; /* aligned right, for numbers */
-    /* 0 for no limit. A wider table gets narrow gaps, and then loses the columns in `spare`. */
+    /* 0 for no limit. A wider table gets narrow gaps, and then loses the columns in `droppable`. */
     size_t width_max;
-    uint8_t spare[TABLE_COLUMNS_MAX]; /* columns to drop, in this order; 0 ends the list */
+    uint8_t droppable[TABLE_COLUMNS_MAX]; /* columns to drop, in this order; 0 ends the list */
     /* width to which a column may be cut before any is dropped; 0 for never */
     uint8_t cut_to[TABLE_COLUMNS_MAX];
     bool keeps_ends;  /* cells are cut in the middle, because paths differ at their ends */

@@ -6,7 +6,7 @@
 #include "base/minmax.h"
 #include "client/interruption.h"
 
-bool wait_again(mono_ms deadline, uint64_t interval_ms)
+bool wait_before_retry(mono_ms deadline, uint64_t interval_ms)
 {
     const mono_ms now = mono_now_ms();
 

@@ -6,6 +6,6 @@
 
 /* Sleeps for the interval, but not beyond the deadline, and returns true. Returns false at once if
  * the deadline has passed, or if interruption.h has caught a signal. */
-bool wait_again(mono_ms deadline, uint64_t interval_ms);
+bool wait_before_retry(mono_ms deadline, uint64_t interval_ms);
 
 #endif

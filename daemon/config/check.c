@@ -58,7 +58,7 @@ static struct remedy remedy(struct value_place place, const char *section, const
 
 static struct config_id_readers id_places;
 
-void config_set_id_places(struct config_id_readers places)
+void config_set_id_readers(struct config_id_readers places)
 {
     id_places = places;
 }
@@ -448,7 +448,7 @@ bool config_api_may_be_remote(const struct config *c)
 
 /* Returns the first of the most widely reachable addresses in the list (network, then loopback,
  * then Unix socket), or "" if it is empty. */
-static const char *widest(const struct config_list *list)
+static const char *widest_address(const struct config_list *list)
 {
     const char *best = list->items[0];
 
@@ -465,7 +465,7 @@ static const char *widest(const struct config_list *list)
 
 void config_api_url(const struct config *c, const char *node_address, char *url, size_t size)
 {
-    const char *address = widest(&c->api_listen);
+    const char *address = widest_address(&c->api_listen);
     struct host_port port, node = {.host = "localhost"};
     char text[UNITS_ADDRESS_SIZE];
 
@@ -527,7 +527,7 @@ static void check_api_access(struct config_loader *l)
 {
     static const char *const keys[] = {"allow", "open", "users", "client_ca", "https"};
     const struct config *c = &l->config;
-    const char *address = widest(&c->api_listen);
+    const char *address = widest_address(&c->api_listen);
     const bool is_remote = !units_is_loopback(address);
 
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {

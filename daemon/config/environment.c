@@ -60,7 +60,7 @@ static void warn_of_quotes(struct config_loader *l, const struct config_option *
     buf_done(&why);
 }
 
-static void take_value(struct config_loader *l, const struct config_option *o, const char *value)
+static void load_variable_value(struct config_loader *l, const struct config_option *o, const char *value)
 {
     const struct value_place place = {.variable = o};
 
@@ -81,7 +81,7 @@ static void take_value(struct config_loader *l, const struct config_option *o, c
 }
 
 /* Returns true if `b` has each value that `a` has for this option, in any order. */
-static bool is_within(const struct config_option *o, const struct config *a, const struct config *b)
+static bool has_all_values(const struct config_option *o, const struct config *a, const struct config *b)
 {
     struct buf wanted = BUF_INIT, text = BUF_INIT;
     bool is_found = true;
@@ -110,9 +110,9 @@ static void warn_if_other(struct config_loader *l, const struct config_option *o
 
     trial->errors = &errors;
     trial->config = l->config;
-    take_value(trial, o, value);
-    if (errors.size || !is_within(o, &trial->config, &l->config) ||
-        !is_within(o, &l->config, &trial->config)) {
+    load_variable_value(trial, o, value);
+    if (errors.size || !has_all_values(o, &trial->config, &l->config) ||
+        !has_all_values(o, &l->config, &trial->config)) {
         buf_printf(
             &why,
             "the variable is ignored, because %s:%d sets another value; remove one of the two",
@@ -132,13 +132,13 @@ static bool is_from_raftctl(const struct config_option *o)
     return o == option_find("node", "id") && getenv("RAFTD_CLUSTER_ID");
 }
 
-static void take(struct config_loader *l, const struct config_option *o, const char *value)
+static void apply_variable(struct config_loader *l, const struct config_option *o, const char *value)
 {
     const size_t row = (size_t)(o - option_table);
     struct config_origin *origin = &l->config.origins[row];
 
     if (!l->options[row].given) {
-        take_value(l, o, value);
+        load_variable_value(l, o, value);
         return;
     }
     origin->hides_variable = !origin->is_variable;
@@ -151,7 +151,7 @@ static void take(struct config_loader *l, const struct config_option *o, const c
 
 /* Returns how much a misspelt variable name differs from that of an option: 0 is the best match,
  * and UINT32_MAX means that it was not meant for this option. */
-static uint32_t unlikeness(const char *name, const struct config_option *o)
+static uint32_t name_distance(const char *name, const struct config_option *o)
 {
     enum { TYPO_MAX = 2 };
     const struct config_option_info info = option_info(o);
@@ -176,7 +176,7 @@ static void warn_of_name(struct config_loader *l, const char *name)
     uint32_t best_unlikeness = UINT32_MAX;
 
     for (size_t i = 0; i < OPTIONS; i++) {
-        const uint32_t u = unlikeness(name, &option_table[i]);
+        const uint32_t u = name_distance(name, &option_table[i]);
         if (u < best_unlikeness) {
             best_unlikeness = u;
             best = &option_table[i];
@@ -201,7 +201,7 @@ static void read_variable(struct config_loader *l, const char *name, const char 
     for (size_t i = 0; i < OPTIONS; i++) {
         const struct config_option_info info = option_info(&option_table[i]);
         if (strcmp(name, info.variable) == 0) {
-            take(l, &option_table[i], value);
+            apply_variable(l, &option_table[i], value);
             return;
         }
     }

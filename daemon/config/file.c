@@ -37,7 +37,7 @@ struct config_reader {
     bool skip; /* the section is unknown or malformed: one error is enough */
 };
 
-static struct value_place here(const struct config_reader *r)
+static struct value_place current_place(const struct config_reader *r)
 {
     return (struct value_place){.line = (int)r->lines.number};
 }
@@ -57,7 +57,7 @@ static void enter_section(struct config_reader *r, const char *text)
 
     r->skip = true;
     if (name[size] != ']' || !is_blank_or_comment(name + size + 1)) {
-        load_error(r->load, here(r),
+        load_error(r->load, current_place(r),
                    "malformed section \"%.60s\"; write [name], with nothing but a comment after it "
                    "(the lines up to the next section are not checked)",
                    text);
@@ -70,18 +70,18 @@ static void enter_section(struct config_reader *r, const char *text)
     if (r->load->keys) {
         r->skip = !option_is_named(r->load->keys->section, r->section);
         if (r->skip) {
-            load_error(r->load, here(r), "unknown section [%s]; write [%s], or delete this line",
+            load_error(r->load, current_place(r), "unknown section [%s]; write [%s], or delete this line",
                        r->section, r->load->keys->section);
         }
     } else if (option_is_section(r->section)) {
         r->skip = false;
         if (option_is_named("node", r->section) && r->load->node_line == 0) {
-            r->load->node_line = here(r).line;
+            r->load->node_line = current_place(r).line;
         }
     } else {
         struct buf hint = BUF_INIT;
         option_suggest_section(r->section, &hint);
-        load_error(r->load, here(r), "unknown section [%s]%s", r->section, buf_str(&hint));
+        load_error(r->load, current_place(r), "unknown section [%s]%s", r->section, buf_str(&hint));
         buf_done(&hint);
     }
 }
@@ -96,7 +96,7 @@ static bool accept_line(struct config_reader *r, const char *text)
     const size_t key_size = strcspn(text, "=:;#");
     const char *lookalike = text_find_lookalike(text, key_size);
     if (lookalike) {
-        load_error(r->load, here(r), "%s", lookalike);
+        load_error(r->load, current_place(r), "%s", lookalike);
         r->skip |= memchr(text, '[', key_size) != NULL;
         return false;
     }
@@ -108,14 +108,14 @@ static bool accept_line(struct config_reader *r, const char *text)
         return false;
     }
     if (r->section[0] == 0 && !r->load->keys) {
-        load_error(r->load, here(r), "no section yet; write [node] or another section before it");
+        load_error(r->load, current_place(r), "no section yet; write [node] or another section before it");
         r->skip = true;
         return false;
     }
     if ((text[key_size] != '=' && text[key_size] != ':') || key_size == 0) {
         const char *advice = r->load->keys ? r->load->keys->advise(text) : NULL;
 
-        load_error(r->load, here(r), "expected \"key = value\", found \"%.60s\"%s%s", text,
+        load_error(r->load, current_place(r), "expected \"key = value\", found \"%.60s\"%s%s", text,
                    advice ? "; " : "", advice ? advice : "");
         return false;
     }
@@ -153,7 +153,7 @@ static char *read_line(char *text, int text_size, void *arg)
         return NULL;
     }
     if (line.size > LINE_BYTES_MAX) {
-        load_error(r->load, here(r), "line of %zu bytes; shorten it to at most %d", line.size,
+        load_error(r->load, current_place(r), "line of %zu bytes; shorten it to at most %d", line.size,
                    LINE_BYTES_MAX);
     } else {
         memcpy(r->text, line.text, line.size);
@@ -173,7 +173,7 @@ static void take_other_key(struct config_reader *r, const struct config_keys *ke
         if (option_is_named(keys->names[i], key)) {
             const char *why = keys->take(keys->arg, i, r->value, (uint32_t)r->lines.number);
             if (why) {
-                load_error(r->load, here(r), "%s", why);
+                load_error(r->load, current_place(r), "%s", why);
             }
             return;
         }
@@ -183,7 +183,7 @@ static void take_other_key(struct config_reader *r, const struct config_keys *ke
     } else {
         option_suggest_among(keys->section, keys->names, key, &hint);
     }
-    load_error(r->load, here(r), "unknown key \"%.60s\"%s", key, buf_str(&hint));
+    load_error(r->load, current_place(r), "unknown key \"%.60s\"%s", key, buf_str(&hint));
     buf_done(&hint);
 }
 
@@ -200,11 +200,11 @@ static int take_pair(void *arg, const char *section, const char *key, const char
     if (r->load->keys) {
         take_other_key(r, r->load->keys, key);
     } else if (o) {
-        load_value(r->load, o, r->value, here(r));
+        load_value(r->load, o, r->value, current_place(r));
     } else {
         struct buf hint = BUF_INIT;
         option_suggest_key(r->section, key, &hint);
-        load_error(r->load, here(r), "unknown key \"%.60s\" in [%s]%s", key, r->section,
+        load_error(r->load, current_place(r), "unknown key \"%.60s\" in [%s]%s", key, r->section,
                    buf_str(&hint));
         buf_done(&hint);
     }

@@ -288,7 +288,7 @@ bool option_is_section(const char *section)
 
 /* Returns how much a misspelt name differs from a known one. Lower is closer, and UINT32_MAX means
  * not similar. */
-static unsigned unlikeness(const char *written, const char *known)
+static unsigned name_distance(const char *written, const char *known)
 {
     size_t size = strlen(written);
     unsigned distance = similar_distance(written, known);
@@ -304,12 +304,12 @@ static unsigned unlikeness(const char *written, const char *known)
 
 /* Returns the name in the NULL-terminated list that is most similar to `written`, or NULL if none
  * is similar. */
-static const char *nearest(const char *const *names, const char *written)
+static const char *most_similar_name(const char *const *names, const char *written)
 {
     const char *best = NULL;
 
     for (; *names; names++) {
-        if (unlikeness(written, *names) < (best ? unlikeness(written, best) : UINT32_MAX)) {
+        if (name_distance(written, *names) < (best ? name_distance(written, best) : UINT32_MAX)) {
             best = *names;
         }
     }
@@ -323,7 +323,7 @@ void option_suggest_section(const char *section, struct buf *out)
     for (size_t i = 0; i < OPTIONS; i++) {
         names[i] = option_table[i].section;
     }
-    const char *best = nearest(names, section);
+    const char *best = most_similar_name(names, section);
     if (best) {
         buf_printf(out, "; did you mean [%s]?", best);
         return;
@@ -339,7 +339,7 @@ void option_suggest_section(const char *section, struct buf *out)
 void option_suggest_among(const char *section, const char *const *names, const char *key,
                           struct buf *out)
 {
-    const char *best = nearest(names, key);
+    const char *best = most_similar_name(names, key);
 
     if (best) {
         buf_printf(out, "; did you mean \"%s\"?", best);
@@ -363,7 +363,7 @@ void option_suggest_key(const char *section, const char *key, struct buf *out)
             home = option_table[i].section;
         }
     }
-    if (home && !nearest(names, key)) {
+    if (home && !most_similar_name(names, key)) {
         buf_printf(out, "; it belongs in [%s]", home);
     } else {
         option_suggest_among(section, names, key, out);

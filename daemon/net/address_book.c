@@ -99,7 +99,7 @@ void address_book_encode(const struct address_book *book, struct buf *out)
 
 /* Parses one line of the encoded book and adds its row. An address whose interface no longer
  * exists, as in fe80::1%eth1, is left out. */
-static void take_line(struct address_book *book, char *line)
+static void parse_line(struct address_book *book, char *line)
 {
     struct address_list list = {0};
     struct host_port name;
@@ -125,7 +125,7 @@ bool address_book_decode(struct address_book *book, const uint8_t *data, size_t 
     }
     char *text = memcpy(mem_zalloc((size_t)text_size + 1), bytes, text_size);
     for (char *rest = text; rest;) {
-        take_line(book, strsep(&rest, "\n"));
+        parse_line(book, strsep(&rest, "\n"));
     }
     mem_free(text);
     book->edits = 0;

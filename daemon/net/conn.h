@@ -9,7 +9,7 @@
  *            conn_drain(): its owner forgets it, and the queued frames are still delivered. The
  *            struct stays until conn_env_reap(), which runs outside all callbacks.
  * Handshake: any stranger can begin one, and it costs a signature. Many of them in one pass of the
- *            loop would delay everything else. So only conn_env_shake() does steps of handshakes,
+ *            loop would delay everything else. So only conn_env_step_handshakes() does steps of handshakes,
  *            a few in each turn. A connection that waits for its step is neither read nor polled.
  * Limits:    a frame above frame_max ends the connection before memory is allocated for it. The
  *            buffer grows with the bytes that arrived, up to one frame; so does the buffer for
@@ -86,7 +86,7 @@ struct conn {
     struct tls *tls;   /* NULL: plain */
     struct buf record; /* with TLS: bytes from the queue that have to be written next */
     size_t record_at;
-    uint32_t era; /* env->era when the connection began */
+    uint32_t tls_generation; /* env->era when the connection began */
     bool is_dialled;
     bool has_begun;              /* the TCP connection exists, or has existed */
     bool speaks_plain;           /* the handshake has shown that the peer has no TLS */
@@ -107,14 +107,14 @@ struct conn_env {
     uint32_t frame_ms, tls_frame_ms; /* CONN_..._MS; less in tests */
     /* For new connections; NULL: no TLS. The owner of the env holds the reference. */
     struct tls_context *tls;
-    bool plain_too; /* accepted connections may use plain frames instead */
-    uint32_t era;   /* counts the changes of `tls` and `plain_too` */
+    bool allows_plain; /* accepted connections may use plain frames instead */
+    uint32_t tls_generation;   /* counts the changes of `tls` and `allows_plain` */
 };
 
 void conn_env_init(struct conn_env *env, struct event_base *base, struct net_stats *stats);
 /* Advances a few waiting TLS handshakes by one step each. Call it once per turn, outside callbacks.
  * While connections still wait (waiting_count), the next turn has to begin at once. */
-void conn_env_shake(struct conn_env *env);
+void conn_env_step_handshakes(struct conn_env *env);
 void conn_env_reap(struct conn_env *env); /* frees closed connections */
 void conn_env_done(struct conn_env *env); /* closes draining connections, frees all closed ones */
 

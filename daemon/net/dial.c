@@ -57,7 +57,7 @@ static bool has_address(const struct dial *d, const union ip_address *to)
     return false;
 }
 
-bool dial_take(struct dial *d, const struct address_list *list, bool recalls)
+bool dial_set_addresses(struct dial *d, const struct address_list *list, bool recalls)
 {
     for (d->count = 0; d->count < list->count && d->count < DIAL_ADDRESSES_MAX; d->count++) {
         d->addresses[d->count] = (struct dial_address){.dial = d, .to = list->items[d->count]};
@@ -69,7 +69,7 @@ bool dial_take(struct dial *d, const struct address_list *list, bool recalls)
     return d->count > 0;
 }
 
-bool dial_lacks(const struct dial *d, const struct address_list *list)
+bool dial_lacks_address(const struct dial *d, const struct address_list *list)
 {
     for (uint32_t i = 0; i < list->count && i < DIAL_ADDRESSES_MAX; i++) {
         if (!has_address(d, &list->items[i])) {
@@ -79,7 +79,7 @@ bool dial_lacks(const struct dial *d, const struct address_list *list)
     return false;
 }
 
-bool dial_exceeds(const struct dial *d, const struct address_list *list)
+bool dial_has_extra_address(const struct dial *d, const struct address_list *list)
 {
     for (uint32_t i = 0; i < d->count; i++) {
         if (!address_list_has(list, &d->addresses[i].to)) {
@@ -122,7 +122,7 @@ static bool connect_to(struct dial_address *a, struct tls_context *tls)
 {
     const struct dial *d = a->dial;
     const int code = conn_dial(d->env, &a->to.any, ip_address_size(&a->to),
-                               d->manner.user_timeout_ms, &address_ops, a, &a->conn);
+                               d->options.user_timeout_ms, &address_ops, a, &a->conn);
 
     if (code) {
         record_no_connection(a, code, "");
@@ -157,7 +157,7 @@ static bool begin_address(struct dial_address *a)
     a->dial->family = a->to.any.sa_family;
     a->began = mono_now_ms();
     a->dials++;
-    return connect_to(a, a->dial->manner.tls);
+    return connect_to(a, a->dial->options.tls);
 }
 
 static void dial_next(struct dial *d)
@@ -187,10 +187,10 @@ static void address_connected(void *arg)
         memcpy(d->silent, first->peer, sizeof d->silent);
     }
     d->is_hurried = a->dials == 1 && !is_winner(d, a) && has_other_address(d, a);
-    d->given = a;
+    d->handed_over = a;
     a->conn = NULL;
     dial_stop(d);
-    conn_set_deadline(c, d->is_hurried ? short_ms : d->manner.answer_ms, "timed out");
+    conn_set_deadline(c, d->is_hurried ? short_ms : d->options.answer_ms, "timed out");
     d->ops->connected(d->arg, c);
 }
 
@@ -198,7 +198,7 @@ static void address_failed(void *arg, int code, const char *why)
 {
     struct dial_address *a = arg;
     struct dial *d = a->dial;
-    const bool goes_plain = a->conn->speaks_plain && d->manner.plain_too;
+    const bool goes_plain = a->conn->speaks_plain && d->options.allows_plain;
 
     if (d->is_recalled) { /* the peer there may be another host */
         d->has_met_stranger |= a->conn->signs.foreign != 0;
@@ -211,7 +211,7 @@ static void address_failed(void *arg, int code, const char *why)
     if (!goes_plain) {
         record_no_connection(a, code, why);
     }
-    if (d->manner.follows_loss && code == -ECONNREFUSED && is_winner(d, a)) {
+    if (d->options.follows_loss && code == -ECONNREFUSED && is_winner(d, a)) {
         give_up(d);
     } else if (!goes_plain || !connect_to(a, NULL)) {
         dial_next(d);
@@ -236,9 +236,9 @@ void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops,
     rd_assert(!event_assign(&d->timer, env->base, -1, 0, next_is_due, d));
 }
 
-void dial_start(struct dial *d, const struct dial_options *manner)
+void dial_start(struct dial *d, const struct dial_options *options)
 {
-    d->manner = *manner;
+    d->options = *options;
     d->code = 0;
     d->has_met_stranger = false;
     d->family = AF_UNSPEC;
@@ -263,24 +263,24 @@ void dial_stop(struct dial *d)
 
 void dial_accept(struct dial *d)
 {
-    d->winner = d->given->to;
+    d->winner = d->handed_over->to;
 }
 
 void dial_reject(struct dial *d, int code, const char *why)
 {
     if (!d->is_hurried || code != -ETIMEDOUT) {
-        record_failure(d->given, code, why);
+        record_failure(d->handed_over, code, why);
     }
-    if (d->manner.follows_loss && is_winner(d, d->given)) {
+    if (d->options.follows_loss && is_winner(d, d->handed_over)) {
         give_up(d);
     } else {
         dial_next(d);
     }
 }
 
-bool dial_may_be_astray(const struct dial *d)
+bool dial_may_be_wrong_host(const struct dial *d)
 {
-    return d->is_recalled || (has_address(d, &d->winner) && !is_winner(d, d->given));
+    return d->is_recalled || (has_address(d, &d->winner) && !is_winner(d, d->handed_over));
 }
 
 bool dial_is_answered(const struct dial *d)

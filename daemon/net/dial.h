@@ -29,7 +29,7 @@ struct dial_ops {
 
 struct dial_options {
     struct tls_context *tls; /* borrowed until the dial ends; NULL: no TLS */
-    bool plain_too;          /* an address without TLS is dialled again without it */
+    bool allows_plain;          /* an address without TLS is dialled again without it */
     uint32_t user_timeout_ms;
     uint32_t answer_ms; /* for the peer's first message */
     /* Redials a lost link: if the last winner refuses, the dial ends, because the process there has
@@ -50,13 +50,13 @@ struct dial {
     struct conn_env *env;
     const struct dial_ops *ops;
     void *arg;
-    struct dial_options manner;
+    struct dial_options options;
     struct event timer; /* for the next address */
     struct dial_address addresses[DIAL_ADDRESSES_MAX];
     uint32_t count;
     bool is_recalled;   /* the name did not resolve, so the only address is the last winner */
     sa_family_t family; /* of the address that was dialled last */
-    struct dial_address *given; /* the address whose connection was handed to the owner */
+    struct dial_address *handed_over; /* the address whose connection was handed to the owner */
     bool is_hurried;            /* that connection has a short deadline, because others wait */
     union ip_address winner;    /* the last accepted address, or all zeros. It is dialled first */
     int code;                   /* of the first failure; 0: no address has failed */
@@ -69,12 +69,12 @@ struct dial {
 void dial_init(struct dial *d, struct conn_env *env, const struct dial_ops *ops, void *arg);
 /* Sets the addresses for later calls of dial_start(). If the list is empty and `recalls` is set,
  * the address that last worked is dialed. Returns false if there is no address. */
-bool dial_take(struct dial *d, const struct address_list *list, bool recalls);
+bool dial_set_addresses(struct dial *d, const struct address_list *list, bool recalls);
 /* true if the list has a new address */
-bool dial_lacks(const struct dial *d, const struct address_list *list);
+bool dial_lacks_address(const struct dial *d, const struct address_list *list);
 /* Returns true if the dial has an address that the list lacks. */
-bool dial_exceeds(const struct dial *d, const struct address_list *list);
-void dial_start(struct dial *d, const struct dial_options *manner);
+bool dial_has_extra_address(const struct dial *d, const struct address_list *list);
+void dial_start(struct dial *d, const struct dial_options *options);
 void dial_stop(struct dial *d);
 void dial_accept(struct dial *d); /* records the connected address as the winner */
 /* Rejects the connection that the owner got and has closed, and continues with the other addresses.
@@ -84,7 +84,7 @@ void dial_reject(struct dial *d, int code, const char *why);
 /* Returns true if the owner's connection may lead to a host other than the member's: its address is
  * only remembered, or the name still has the address that last worked and this is a different
  * one. */
-bool dial_may_be_astray(const struct dial *d);
+bool dial_may_be_wrong_host(const struct dial *d);
 bool dial_is_answered(const struct dial *d);   /* true if a TLS handshake is under way */
 bool dial_awaits_kernel(const struct dial *d); /* conn_awaits_kernel() for the oldest attempt */
 

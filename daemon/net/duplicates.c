@@ -39,7 +39,7 @@ static int refuse_running_copy(const struct link *l, const struct conn *dialler,
     return refusal->code;
 }
 
-static int duplicate_say_stores(const struct link *l, struct peer_refusal *refusal)
+static int refuse_other_store(const struct link *l, struct peer_refusal *refusal)
 {
     (void)snprintf(refusal->why, sizeof refusal->why,
                    "node %" PRIu32 " is connected with another data directory: two nodes have this "
@@ -51,7 +51,7 @@ static int duplicate_say_stores(const struct link *l, struct peer_refusal *refus
 
 /* Fills in the refusal for a process that is known to run from a copy, and returns its code. This
  * applies while the link is down, because the original may be restarting. */
-static int duplicate_say_known_copy(const struct link *l, struct peer_refusal *refusal)
+static int refuse_known_copy(const struct link *l, struct peer_refusal *refusal)
 {
     (void)snprintf(refusal->why, sizeof refusal->why,
                    "node %" PRIu32
@@ -63,7 +63,7 @@ static int duplicate_say_known_copy(const struct link *l, struct peer_refusal *r
     return refusal->code;
 }
 
-int duplicate_ask(const struct link *l, const struct peer_hello *hello, bool is_reached,
+int duplicate_ask_node(const struct link *l, const struct peer_hello *hello, bool is_reached,
                   struct peer_refusal *refusal)
 {
     const struct net_ops *ops = &l->net->ops;
@@ -80,15 +80,15 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
     }
     const bool known = hello->process != 0 && hello->process == l->copy;
     if (l->state != LINK_UP) {
-        return known ? duplicate_say_known_copy(l, refusal)
-                     : duplicate_ask(l, hello, false, refusal);
+        return known ? refuse_known_copy(l, refusal)
+                     : duplicate_ask_node(l, hello, false, refusal);
     }
     if (!uuid_equal(&l->hello->store, &hello->store)) {
-        return duplicate_say_stores(l, refusal);
+        return refuse_other_store(l, refusal);
     }
     if (!duplicate_differs(hello, l->hello) ||
         (!known && hello->incarnation > l->hello->incarnation)) {
-        return duplicate_ask(l, hello, !duplicate_differs(hello, l->hello), refusal);
+        return duplicate_ask_node(l, hello, !duplicate_differs(hello, l->hello), refusal);
     }
     l->copy = hello->process;
     return refuse_running_copy(l, dialler, refusal);
@@ -113,7 +113,7 @@ void duplicate_settle(struct link *l)
         return;
     }
     if (!uuid_equal(&l->hello->store, &in->hello->store)) {
-        (void)duplicate_say_stores(l, &refusal);
+        (void)refuse_other_store(l, &refusal);
         inbound_refuse(in, in->hello, &refusal);
         return;
     }
@@ -125,7 +125,7 @@ void duplicate_settle(struct link *l)
                   LOG_STR("address", in->conn->peer));
         inbound_close(in); /* a copy that is alive dials again and gets the reason */
     } else if (in->hello->incarnation > l->hello->incarnation && !duplicate_is_proven(l, in)) {
-        link_poke(l, in->hello->incarnation);
+        link_peer_is_alive(l, in->hello->incarnation);
     } else {
         l->copy = in->hello->process;
         (void)refuse_running_copy(l, in->conn, &refusal);

@@ -34,7 +34,7 @@ static void net_set_hello_of(struct net *n, enum node_relation relation,
     rd_assert(h->frame.size <= FRAME_HELLO_MAX);
 }
 
-void net_take_hello(struct net *n, const struct peer_hello *hello)
+void net_store_hello(struct net *n, const struct peer_hello *hello)
 {
     struct peer_hello less = *hello;
 
@@ -55,12 +55,12 @@ void net_take_hello(struct net *n, const struct peer_hello *hello)
     net_set_hello_of(n, NODE_STRANGER, &less);
 }
 
-void net_greet(struct net *n)
+void net_refresh_hello(struct net *n)
 {
     struct peer_hello hello;
 
     n->ops.greeting(n->ops.arg, &hello);
-    net_take_hello(n, &hello);
+    net_store_hello(n, &hello);
 }
 
 bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation)
@@ -70,7 +70,7 @@ bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation)
 
 /* ---- The peer's hello ---- */
 
-enum hello_novelty net_said(struct net *n, struct hello_tracker *s, const struct peer_hello *hello)
+enum hello_novelty net_track_hello(struct net *n, struct hello_tracker *s, const struct peer_hello *hello)
 {
     mono_ms now = mono_now_ms();
     uint64_t was = s->hash;
@@ -80,10 +80,10 @@ enum hello_novelty net_said(struct net *n, struct hello_tracker *s, const struct
         s->within = 0;
     }
     if (++s->within > NET_HELLOS_MAX) {
-        return SAID_TOO_OFTEN;
+        return HELLO_TOO_FREQUENT;
     }
     s->hash = net_encode_hello(hello, &n->scratch);
-    return s->hash == was ? SAID_AGAIN : SAID_NEW;
+    return s->hash == was ? HELLO_IS_REPEATED : HELLO_IS_NEW;
 }
 
 bool net_is_own_hello(const struct net *n, const struct peer_hello *hello)
@@ -91,7 +91,7 @@ bool net_is_own_hello(const struct net *n, const struct peer_hello *hello)
     return hello->id == n->id && hello->process != 0 && hello->process == n->process;
 }
 
-int net_check(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal)
+int net_check_hello(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal)
 {
     *refusal = (struct peer_refusal){.code = 0};
     refusal->code = n->ops.check(n->ops.arg, hello, refusal);

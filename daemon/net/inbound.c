@@ -11,7 +11,7 @@ static void inbound_list_put(struct inbound *in, bool inside)
 {
     struct net *n = in->net;
 
-    in->inside = inside;
+    in->is_accepted = inside;
     if (inside) {
         TAILQ_INSERT_TAIL(&n->accepted, in, entry);
         n->accepted_count++;
@@ -25,7 +25,7 @@ static void inbound_list_take(struct inbound *in)
 {
     struct net *n = in->net;
 
-    if (in->inside) {
+    if (in->is_accepted) {
         TAILQ_REMOVE(&n->accepted, in, entry);
         n->accepted_count--;
     } else {
@@ -134,16 +134,16 @@ static void inbound_go_inside(struct inbound *in, struct inbound *older)
 }
 
 /* Puts the connection into the right list, by its hello and by what this node knows now. */
-static void inbound_settle(struct inbound *in)
+static void inbound_classify(struct inbound *in)
 {
     struct net *n = in->net;
     struct inbound *older = inbound_find(n, in->id);
 
     in->relation = n->ops.relation(n->ops.arg, in->hello);
     bool inside = inbound_belongs_inside(in, older);
-    if (inside && !in->inside) {
+    if (inside && !in->is_accepted) {
         inbound_go_inside(in, older);
-    } else if (!inside && in->inside) {
+    } else if (!inside && in->is_accepted) {
         inbound_make_space_outside(n);
         inbound_list_take(in);
         inbound_list_put(in, false);
@@ -180,11 +180,11 @@ static void inbound_report_hello(struct inbound *in)
     struct net *n = in->net;
     struct link *l = link_find(n, in->id);
 
-    if (in->inside) {
+    if (in->is_accepted) {
         n->ops.hello(n->ops.arg, in->hello);
     }
-    if (l && in->inside) {
-        link_poke(l, in->hello->incarnation);
+    if (l && in->is_accepted) {
+        link_peer_is_alive(l, in->hello->incarnation);
     } else if (l) {
         link_dial(l); /* our hello may show it that it belongs to this cluster */
     }
@@ -196,13 +196,13 @@ static int inbound_check(const struct inbound *in, const struct peer_hello *hell
     const struct net *n = in->net;
     int code = net_check_certificate(in->conn, hello->id, refusal);
 
-    code = code ? code : net_check(n, hello, refusal);
+    code = code ? code : net_check_hello(n, hello, refusal);
     return code ? code : duplicate_check(link_find(n, hello->id), in->conn, hello, refusal);
 }
 
 void inbound_review(struct inbound *in)
 {
-    bool was_inside = in->inside;
+    bool was_inside = in->is_accepted;
     struct peer_refusal refusal;
 
     if (!in->id) {
@@ -212,8 +212,8 @@ void inbound_review(struct inbound *in)
         inbound_refuse(in, in->hello, &refusal);
         return;
     }
-    inbound_settle(in);
-    if (inbound_answer(in) && in->inside && !was_inside) {
+    inbound_classify(in);
+    if (inbound_answer(in) && in->is_accepted && !was_inside) {
         inbound_report_hello(in);
     }
 }
@@ -233,10 +233,10 @@ static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
         conn_set_deadline(in->conn, NET_STRANGER_MS, "not a member");
     }
     *in->hello = *hello;
-    inbound_settle(in);
+    inbound_classify(in);
     if (in->relation == NODE_MEMBER && !was_member) {
         /* Our hello has to be up to date, because it is the first one for this node. */
-        net_greet(in->net);
+        net_refresh_hello(in->net);
     }
     if (inbound_answer(in)) {
         inbound_report_hello(in);
@@ -246,7 +246,7 @@ static void inbound_accept(struct inbound *in, const struct peer_hello *hello)
 /* Returns true if the hello was meant for another node, and its sender already has a connection to
  * this one. Without such a connection the hello counts, because it shows where the sender is after
  * members have swapped their addresses. */
-static bool inbound_is_astray(const struct inbound *in, const struct peer_hello *hello)
+static bool inbound_is_misdirected(const struct inbound *in, const struct peer_hello *hello)
 {
     const struct inbound *older = inbound_find(in->net, hello->id);
 
@@ -255,7 +255,7 @@ static bool inbound_is_astray(const struct inbound *in, const struct peer_hello 
 
 /* Answers a hello and ends the connection, without reporting it to the node. The member's regular
  * connection stays open. */
-static void inbound_pass(struct inbound *in, const struct peer_hello *hello)
+static void inbound_answer_and_close(struct inbound *in, const struct peer_hello *hello)
 {
     struct net *n = in->net;
     struct conn *c = in->conn;
@@ -265,8 +265,8 @@ static void inbound_pass(struct inbound *in, const struct peer_hello *hello)
     inbound_forget(in);
     (void)net_put_hello(n, c, relation);
     conn_drain(c);
-    if (l && relation == NODE_MEMBER && hello->trial && !inbound_is_astray(in, hello)) {
-        link_hear_trial(l, hello->trial);
+    if (l && relation == NODE_MEMBER && hello->trial && !inbound_is_misdirected(in, hello)) {
+        link_handle_trial(l, hello->trial);
     }
 }
 
@@ -290,15 +290,15 @@ static void inbound_hello(struct inbound *in, const struct peer_hello *hello)
     if (!in->id && uuid_is_set(&hello->cluster) && !hello->empty) {
         inbound_report_caller(in, &hello->cluster);
     }
-    const enum hello_novelty news = net_said(in->net, &in->said, hello);
+    const enum hello_novelty news = net_track_hello(in->net, &in->peer_hellos, hello);
     const bool is_own = net_is_own_hello(in->net, hello);
-    if (news == SAID_TOO_OFTEN) {
+    if (news == HELLO_TOO_FREQUENT) {
         inbound_protocol_error(in, "more than 100 hellos within a second");
-    } else if (news == SAID_NEW && !is_own && inbound_check(in, hello, &refusal)) {
+    } else if (news == HELLO_IS_NEW && !is_own && inbound_check(in, hello, &refusal)) {
         inbound_refuse(in, hello, &refusal);
-    } else if (is_own || hello->trial || inbound_is_astray(in, hello)) {
-        inbound_pass(in, hello);
-    } else if (news == SAID_NEW) {
+    } else if (is_own || hello->trial || inbound_is_misdirected(in, hello)) {
+        inbound_answer_and_close(in, hello);
+    } else if (news == HELLO_IS_NEW) {
         inbound_accept(in, hello);
     }
 }
@@ -338,7 +338,7 @@ static void inbound_message(void *arg, struct peer_msg *msg)
     } else if (msg->type == PEER_REFUSAL) {
         net_log_peer(in->net, "hello refused by the peer", in->id, in->conn, msg->refusal->code,
                      msg->refusal->why);
-        if (in->inside || (in->id && in->net->empty)) { /* a refusal by a stranger means nothing */
+        if (in->is_accepted || (in->id && in->net->empty)) { /* a refusal by a stranger means nothing */
             in->net->ops.refused(in->net->ops.arg, in->id, msg->refusal);
         }
         inbound_close(in);
@@ -366,9 +366,9 @@ static void inbound_failed(void *arg, int code, const char *why)
     if (in->conn->is_foreign) {
         inbound_report_caller(in, NULL);
     }
-    struct link *l = in->inside ? link_find(in->net, in->id) : NULL;
+    struct link *l = in->is_accepted ? link_find(in->net, in->id) : NULL;
     if (l) { /* its dial may have failed first */
-        link_owe_gone(l);
+        link_report_gone(l);
     }
     inbound_forget(in);
 }

@@ -53,7 +53,7 @@ struct hello_tracker {
     mono_ms since;   /* beginning of a window of one second */
     uint32_t within; /* hellos in it */
 };
-enum hello_novelty { SAID_NEW, SAID_AGAIN, SAID_TOO_OFTEN };
+enum hello_novelty { HELLO_IS_NEW, HELLO_IS_REPEATED, HELLO_TOO_FREQUENT };
 
 /* ---- Dialled side (link.c) ---- */
 
@@ -69,7 +69,7 @@ struct trial_spec { /* what a trial connection tests */
     enum peer_trial kind;
     raft_id id;
     struct tls_context *tls; /* a reference of its own; NULL: no TLS */
-    bool plain_too;
+    bool allows_plain;
 };
 
 struct rejection {                 /* a refusal during a link's attempt to connect */
@@ -107,7 +107,7 @@ struct link {
     bool is_urgent; /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
     uint32_t backoff_ms; /* the next wait, before jitter */
     uint32_t tries;      /* attempts since the link was up */
-    struct hello_tracker said;
+    struct hello_tracker peer_hellos;
     struct peer_hello *hello; /* the peer's last hello on this connection; NULL: none yet */
     uint64_t sent_hash;            /* hash of our last hello on this connection */
     uint64_t dialled;         /* net->order when this connection began */
@@ -134,7 +134,7 @@ void link_dial(struct link *l);
 void link_restart(struct link *l);
 /* Reacts to a hello from the peer's process `incarnation`, which shows that the peer is reachable:
  * dials without waiting, and drops a link to an earlier process. */
-void link_poke(struct link *l, uint64_t incarnation);
+void link_peer_is_alive(struct link *l, uint64_t incarnation);
 /* Sends our hello if it has changed. If the old one was refused, dials again with the new one. */
 void link_send_hello(struct link *l);
 /* Checks the peer again after our knowledge of the members has changed. Returns false if the peer
@@ -145,18 +145,18 @@ bool link_review(struct link *l);
 void link_renew(struct link *l);
 /* Creates a temporary link to `address` for a probe or a trial. It is in no list, and is not dialed
  * yet. */
-struct link *link_beside(struct net *n, const char *address);
+struct link *link_new_temporary(struct net *n, const char *address);
 /* Starts a trial connection to the peer of `l` (trial.c). It replaces `*trial`, which is `asking`
  * or `answering` of `l`. */
-void link_try(const struct link *l, struct link **trial, const struct trial_spec *spec);
+void link_start_trial(const struct link *l, struct link **trial, const struct trial_spec *spec);
 void link_end_trial(struct link **trial);
 /* Handles a trial connection from the peer of `l`: dials back if the peer asks, or records that our
  * own trial was answered. */
-void link_hear_trial(struct link *l, enum peer_trial kind);
+void link_handle_trial(struct link *l, enum peer_trial kind);
 void link_close(struct link *l); /* net_turn() frees it */
 /* Schedules a call of net_ops.link_down() from the event loop. */
-void link_owe_down(struct link *l);
-void link_owe_gone(struct link *l); /* schedules net_ops.gone(), if the peer is gone by then */
+void link_report_down(struct link *l);
+void link_report_gone(struct link *l); /* schedules net_ops.gone(), if the peer is gone by then */
 
 /* ---- The last address of a peer (recall.c) ---- */
 
@@ -180,10 +180,10 @@ struct inbound {
     struct net *net;
     struct conn *conn; /* NULL: it has ended */
     raft_id id;        /* 0: no hello yet */
-    bool inside;       /* in net->accepted, not in net->strangers */
+    bool is_accepted;       /* in net->accepted, not in net->strangers */
     enum node_relation relation;
     struct peer_hello *hello; /* the peer's last hello; NULL: none yet */
-    struct hello_tracker said;
+    struct hello_tracker peer_hellos;
     uint64_t heard; /* net->order at its first hello */
     uint64_t sent_hash;  /* hash of our last hello on this connection */
 };
@@ -210,7 +210,7 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
 /* Asks the node, through net_ops.check_copy(), whether the sender of `hello` runs from a copied
  * data directory. `is_reached` says that the sender is the process at the end of this link. Returns
  * 0 or the refusal's code. */
-int duplicate_ask(const struct link *l, const struct peer_hello *hello, bool is_reached,
+int duplicate_ask_node(const struct link *l, const struct peer_hello *hello, bool is_reached,
                   struct peer_refusal *refusal);
 /* Compares the hello that a link has just received with that of the inbound connection with the
  * same id, and closes the latter if it belongs to another process. May instead drop the link, to
@@ -247,7 +247,7 @@ struct net {
     SLIST_HEAD(inbound_dead, inbound) dead_inbound;
     struct event renewal; /* timer to replace the next connection with old certificates */
     struct event reports; /* calls link_down() and failed() where they are due */
-    char *trouble;        /* the last answer of net_trouble(), NET_TROUBLE_SIZE */
+    char *trouble;        /* the last answer of net_link_error(), NET_TROUBLE_SIZE */
 };
 
 /* Replaces the next connection that still uses old certificates. This is the callback of the timer
@@ -258,19 +258,19 @@ void net_renew(evutil_socket_t fd, short what, void *arg);
 
 /* Stores our own hello, encoded once for each kind of peer. Non-members get a version with fewer
  * fields. */
-void net_take_hello(struct net *n, const struct peer_hello *hello);
+void net_store_hello(struct net *n, const struct peer_hello *hello);
 /* Refreshes our stored hello from net_ops.greeting(), before it is sent to a new node. */
-void net_greet(struct net *n);
+void net_refresh_hello(struct net *n);
 /* Queues our hello on a connection. Returns false if the queue is full, because the peer does not
  * read. */
 bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation);
 /* Counts a hello from the peer, and returns whether it is new, a repetition, or over the rate
  * limit. */
-enum hello_novelty net_said(struct net *n, struct hello_tracker *s, const struct peer_hello *hello);
+enum hello_novelty net_track_hello(struct net *n, struct hello_tracker *s, const struct peer_hello *hello);
 bool net_is_own_hello(const struct net *n, const struct peer_hello *hello);
 /* Asks net_ops.check() whether a peer's hello is acceptable. Returns 0, or the error code, which is
  * also stored in `refusal`. */
-int net_check(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal);
+int net_check_hello(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal);
 /* Checks that the peer's TLS certificate, if any, names node `id`. Returns 0, or an error code with
  * `refusal` filled in. */
 int net_check_certificate(const struct conn *c, raft_id id, struct peer_refusal *refusal);

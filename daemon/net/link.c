@@ -17,7 +17,7 @@ static void link_set_state(struct link *l, enum link_state state)
     l->since = mono_now_ms();
 }
 
-static void link_arm(struct link *l, uint32_t ms)
+static void link_set_timer(struct link *l, uint32_t ms)
 {
     (void)event_add(&l->timer, MONO_TIMEVAL(ms));
 }
@@ -31,7 +31,7 @@ static void link_cancel_request(struct link *l)
 }
 
 /* Closes the link's dial or connection. A probe or a trial also cancels its name lookup. */
-static void link_let_go(struct link *l)
+static void link_disconnect(struct link *l)
 {
     (void)event_del(&l->timer);
     if (!l->id) {
@@ -49,20 +49,20 @@ static void link_let_go(struct link *l)
     l->hello = NULL;
 }
 
-void link_owe_down(struct link *l)
+void link_report_down(struct link *l)
 {
     l->report_down = true;
     event_active(&l->net->reports, EV_TIMEOUT, 0);
 }
 
-void link_owe_gone(struct link *l)
+void link_report_gone(struct link *l)
 {
     l->report_gone = true;
     event_active(&l->net->reports, EV_TIMEOUT, 0);
 }
 
 /* Schedules a call of net_ops.failed() with this code and sentence. */
-static void link_owe_failed(struct link *l, int code, const char *sentence)
+static void link_report_failed(struct link *l, int code, const char *sentence)
 {
     l->report_failed = true;
     l->failed_code = code;
@@ -110,7 +110,7 @@ static void link_back_off(struct link *l)
     struct net *n = l->net;
     uint32_t fifth = l->backoff_ms / 5;
 
-    link_arm(l, (uint32_t)prng_range(&n->prng, l->backoff_ms - fifth, l->backoff_ms + fifth + 1));
+    link_set_timer(l, (uint32_t)prng_range(&n->prng, l->backoff_ms - fifth, l->backoff_ms + fifth + 1));
     l->backoff_ms =
         l->backoff_ms > n->config.backoff_max_ms / 2 ? n->config.backoff_max_ms : l->backoff_ms * 2;
 }
@@ -122,20 +122,20 @@ static void link_lost(struct link *l, int code)
     bool was_up = l->state == LINK_UP;
     bool has_worked = was_up && !l->refused && mono_now_ms() - l->since >= NET_BACKOFF_MIN_MS;
 
-    link_let_go(l);
+    link_disconnect(l);
     link_set_state(l, LINK_WAITING);
     l->has_failed = true;
     link_log(l, was_up ? "link down" : "no link", code);
     if (was_up) {
-        link_owe_down(l);
+        link_report_down(l);
     } else {
-        link_owe_failed(l, -RD_EUNREACHABLE, l->why);
+        link_report_failed(l, -RD_EUNREACHABLE, l->why);
         l->unreachable = !l->refused;
-        link_owe_gone(l);
+        link_report_gone(l);
     }
     l->is_urgent = has_worked;
     if (has_worked) {
-        link_arm(l, 0);
+        link_set_timer(l, 0);
     } else if (!l->trial.kind) {
         link_back_off(l);
     }
@@ -176,7 +176,7 @@ static void link_end_refused(struct link *l, const struct rejection *v, const ch
     l->refused = true;
     link_lost(l, v->refusal.code);
     if (!was_up) {
-        link_owe_failed(l, v->refusal.code, sentence);
+        link_report_failed(l, v->refusal.code, sentence);
     }
     if (v->is_by_peer && l->id) {
         l->net->ops.refused(l->net->ops.arg, l->id, &v->refusal);
@@ -194,7 +194,7 @@ static void link_refused(struct link *l, const struct rejection *v, const char *
         return;
     }
     l->dial.has_met_stranger |= l->dial.is_recalled;
-    if (!l->rejection.refusal.code && !dial_may_be_astray(&l->dial)) {
+    if (!l->rejection.refusal.code && !dial_may_be_wrong_host(&l->dial)) {
         l->rejection = *v;
     }
     link_try_next_address(l, code, sentence);
@@ -240,7 +240,7 @@ bool link_review(struct link *l)
 {
     struct peer_refusal refusal;
 
-    if (l->state != LINK_UP || net_check(l->net, l->hello, &refusal) == 0) {
+    if (l->state != LINK_UP || net_check_hello(l->net, l->hello, &refusal) == 0) {
         return true;
     }
     link_refuse(l, l->hello, &refusal);
@@ -267,7 +267,7 @@ static void link_log_silent(struct link *l)
 static void link_plan_recheck(struct link *l)
 {
     if (l->state == LINK_UP && l->answer.why && !l->request) {
-        link_arm(l, NET_RECHECK_MS);
+        link_set_timer(l, NET_RECHECK_MS);
     }
 }
 
@@ -291,7 +291,7 @@ static void link_up(struct link *l, const struct peer_hello *hello)
         log_info("net", "link up", LOG_U64("peer", l->id), LOG_STR("address", l->conn->peer),
                  LOG_STR("version", hello->version), LOG_U64("protocol", protocol));
     }
-    if (l->net->conns.plain_too && !l->conn->tls) {
+    if (l->net->conns.allows_plain && !l->conn->tls) {
         log_notice("net", "link without TLS: the other node has none yet", LOG_U64("peer", l->id),
                    LOG_STR("address", l->conn->peer), LOG_STR("do", "set [tls] there"));
     }
@@ -300,7 +300,7 @@ static void link_up(struct link *l, const struct peer_hello *hello)
 static void probe_end(struct link *l, raft_id found)
 {
     l->found = found;
-    link_let_go(l);
+    link_disconnect(l);
     link_set_state(l, LINK_WAITING);
 }
 
@@ -362,18 +362,18 @@ static void link_hello(struct link *l, const struct peer_hello *hello)
         link_try_next_address(l, -RD_ENOT_FOUND, l->why);
         return;
     }
-    enum hello_novelty news = net_said(n, &l->said, hello);
-    if (news == SAID_TOO_OFTEN) {
+    enum hello_novelty news = net_track_hello(n, &l->peer_hellos, hello);
+    if (news == HELLO_TOO_FREQUENT) {
         n->stats.bad_frames++;
         link_set_why(l, "%s says hello more than %d times within a second", l->conn->peer,
                      NET_HELLOS_MAX);
         link_lost(l, -RD_EPROTOCOL);
         return;
     }
-    if (news == SAID_AGAIN) {
+    if (news == HELLO_IS_REPEATED) {
         return;
     }
-    if (net_check(n, hello, &refusal) || duplicate_ask(l, hello, true, &refusal)) {
+    if (net_check_hello(n, hello, &refusal) || duplicate_ask_node(l, hello, true, &refusal)) {
         link_refuse(l, hello, &refusal);
         return;
     }
@@ -412,7 +412,7 @@ static void link_put_first_hello(struct link *l)
 
     n->ops.greeting(n->ops.arg, &hello);
     if (!l->trial.kind) {
-        net_take_hello(n, &hello);
+        net_store_hello(n, &hello);
         l->sent_hash = n->hellos[NODE_MEMBER].hash;
     }
     hello.trial = l->trial.kind;
@@ -439,7 +439,7 @@ static void link_connected(struct link *l)
         return;
     }
     link_set_state(l, LINK_HELLO);
-    l->said = (struct hello_tracker){0};
+    l->peer_hellos = (struct hello_tracker){0};
     link_put_first_hello(l);
     conn_flush(l->conn);
 }
@@ -521,9 +521,9 @@ static void link_dial_failed(void *arg, int code, const char *why)
 static void link_connect(struct link *l)
 {
     const struct conn_env *env = &l->net->conns;
-    const struct dial_options manner = {.tls = l->trial.kind ? l->trial.tls : env->tls,
-                                       .plain_too =
-                                           l->trial.kind ? l->trial.plain_too : env->plain_too,
+    const struct dial_options options = {.tls = l->trial.kind ? l->trial.tls : env->tls,
+                                       .allows_plain =
+                                           l->trial.kind ? l->trial.allows_plain : env->allows_plain,
                                        .user_timeout_ms = l->net->config.user_timeout_ms,
                                        .answer_ms = NET_HELLO_MS,
                                        .follows_loss = l->is_urgent};
@@ -532,16 +532,16 @@ static void link_connect(struct link *l)
     l->dialled = ++l->net->sequence;
     link_set_state(l, LINK_CONNECTING);
     if (l->is_urgent) {
-        link_arm(l, NET_REDIAL_MS);
+        link_set_timer(l, NET_REDIAL_MS);
     }
-    dial_start(&l->dial, &manner);
+    dial_start(&l->dial, &options);
 }
 
 /* Dials the addresses of the last answer, or the recalled one if that answer has none. */
 static void link_use_answer(struct link *l)
 {
     (void)event_del(&l->timer);
-    if (dial_take(&l->dial, &l->answer.list, recall_is_possible(l))) {
+    if (dial_set_addresses(&l->dial, &l->answer.list, recall_is_possible(l))) {
         link_connect(l);
     } else {
         link_set_why(l, "resolving %s: %s", l->name.host, recall_name_trouble(l));
@@ -570,13 +570,13 @@ static bool link_is_outdated(const struct link *l)
     const struct address_list *list = &l->answer.list;
 
     if (l->state == LINK_UP) {
-        return !address_list_has(list, &l->dial.given->to);
+        return !address_list_has(list, &l->dial.handed_over->to);
     }
     if (l->state == LINK_WAITING) {
-        return dial_lacks(&l->dial, list);
+        return dial_lacks_address(&l->dial, list);
     }
     return l->state != LINK_RESOLVING &&
-           (dial_exceeds(&l->dial, list) || (link_is_unanswered(l) && dial_lacks(&l->dial, list)));
+           (dial_has_extra_address(&l->dial, list) || (link_is_unanswered(l) && dial_lacks_address(&l->dial, list)));
 }
 
 /* Ends the link or its attempt, and begins another attempt. */
@@ -585,9 +585,9 @@ static void link_start_over(struct link *l)
     if (l->state == LINK_UP) {
         link_set_why(l, "%s resolves to other addresses than %s", l->name.host, l->conn->peer);
         link_log(l, "link down", -RD_ENOT_FOUND);
-        link_owe_down(l);
+        link_report_down(l);
     }
-    link_let_go(l);
+    link_disconnect(l);
     link_begin_attempt(l);
 }
 
@@ -627,7 +627,7 @@ void link_dial(struct link *l)
     link_begin_attempt(l);
     link_resolve(l);
     if (l->request) { /* NULL: it was answered, and the state has changed */
-        link_arm(l, !recall_is_possible(l) ? NET_RESOLVE_MS : l->is_urgent ? 0 : NET_RECALL_MS);
+        link_set_timer(l, !recall_is_possible(l) ? NET_RESOLVE_MS : l->is_urgent ? 0 : NET_RECALL_MS);
     }
 }
 
@@ -637,7 +637,7 @@ static void link_repeat_lost_dial(struct link *l)
 {
     l->is_urgent = false;
     if (l->conn ? conn_awaits_kernel(l->conn) : dial_awaits_kernel(&l->dial)) {
-        link_let_go(l);
+        link_disconnect(l);
         link_connect(l);
     }
 }
@@ -665,22 +665,22 @@ void link_renew(struct link *l)
 
     l->conn = NULL;
     conn_drain(c);
-    link_let_go(l);
+    link_disconnect(l);
     link_set_state(l, LINK_WAITING);
     l->renewed = mono_now_ms();
     link_set_why(l, "dialling %s again, with the new certificates", l->address);
-    link_owe_down(l);
+    link_report_down(l);
     link_dial(l);
 }
 
 void link_restart(struct link *l)
 {
-    link_let_go(l);
+    link_disconnect(l);
     link_set_state(l, LINK_WAITING);
     link_dial(l);
 }
 
-void link_poke(struct link *l, uint64_t incarnation)
+void link_peer_is_alive(struct link *l, uint64_t incarnation)
 {
     bool stale_link = l->state == LINK_UP && incarnation > l->hello->incarnation;
     bool is_silent = link_is_unanswered(l);
@@ -725,7 +725,7 @@ struct link *link_new(struct net *n, const struct node_target *target)
     } else {
         link_set_why(l, "the address \"%s\" is not HOST:PORT", l->address);
         link_log(l, "no link", -RD_EINVALID);
-        link_owe_failed(l, -RD_EINVALID, l->why);
+        link_report_failed(l, -RD_EINVALID, l->why);
     }
     if (l->id) {
         TAILQ_INSERT_TAIL(&n->links, l, entry);
@@ -733,10 +733,10 @@ struct link *link_new(struct net *n, const struct node_target *target)
     return l;
 }
 
-static void link_bury(struct link *l)
+static void link_destroy(struct link *l)
 {
     link_cancel_request(l);
-    link_let_go(l);
+    link_disconnect(l);
     tls_context_unref(l->trial.tls);
     l->state = LINK_WAITING;
     if (l->id) {
@@ -748,7 +748,7 @@ static void link_bury(struct link *l)
 void link_end_trial(struct link **trial)
 {
     if (*trial) {
-        link_bury(*trial);
+        link_destroy(*trial);
         *trial = NULL;
     }
 }
@@ -757,12 +757,12 @@ void link_close(struct link *l)
 {
     link_end_trial(&l->asking);
     link_end_trial(&l->answering);
-    link_bury(l);
+    link_destroy(l);
 }
 
 /* ---- Short connections beside a link: see trial.c ---- */
 
-struct link *link_beside(struct net *n, const char *address)
+struct link *link_new_temporary(struct net *n, const char *address)
 {
     struct node_target target = {0};
 
@@ -772,23 +772,23 @@ struct link *link_beside(struct net *n, const char *address)
     return l;
 }
 
-void link_try(const struct link *l, struct link **trial, const struct trial_spec *spec)
+void link_start_trial(const struct link *l, struct link **trial, const struct trial_spec *spec)
 {
     link_end_trial(trial);
-    *trial = link_beside(l->net, l->address);
+    *trial = link_new_temporary(l->net, l->address);
     (*trial)->trial = *spec;
     (*trial)->trial.tls = spec->tls ? tls_context_ref(spec->tls) : NULL;
     (*trial)->dial.winner = l->dial.winner;
     link_dial(*trial);
 }
 
-void link_hear_trial(struct link *l, enum peer_trial kind)
+void link_handle_trial(struct link *l, enum peer_trial kind)
 {
     const struct conn_env *env = &l->net->conns;
 
     if (kind == PEER_TRIAL_ASK) {
-        link_try(l, &l->answering,
-                 &(struct trial_spec){PEER_TRIAL_ANSWER, l->id, env->tls, env->plain_too});
+        link_start_trial(l, &l->answering,
+                 &(struct trial_spec){PEER_TRIAL_ANSWER, l->id, env->tls, env->allows_plain});
     } else if (l->asking) {
         l->asking->is_answered = true;
     }

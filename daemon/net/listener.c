@@ -38,19 +38,19 @@ void listener_start(struct listener *l)
     }
 }
 
-static void listener_rested(evutil_socket_t fd, short what, void *listener)
+static void listener_resume(evutil_socket_t fd, short what, void *listener)
 {
     (void)fd;
     (void)what;
     listener_start(listener);
 }
 
-static void listener_rest(struct listener *l, int error)
+static void listener_pause(struct listener *l, int error)
 {
     mono_ms now = mono_now_ms();
 
-    if (!l->kind->said || now >= l->kind->said + SHORTAGE_SAID_MS) {
-        l->kind->said = now;
+    if (!l->kind->logged_at || now >= l->kind->logged_at + SHORTAGE_LOG_MS) {
+        l->kind->logged_at = now;
         l->kind->is_short = true;
         log_error(
             l->kind->module,
@@ -79,7 +79,7 @@ void listener_accept(struct listener *l, int fd, int most)
         } else if (errno == EAGAIN) {
             return;
         } else if (errno != EINTR && errno != ECONNABORTED) {
-            listener_rest(l, errno);
+            listener_pause(l, errno);
             return;
         }
     }
@@ -222,7 +222,7 @@ static int listener_refuse(const struct host_port *address, const char *option, 
     return reasons[i].code;
 }
 
-static union ip_address place_of(int fd)
+static union ip_address local_address_of(int fd)
 {
     union ip_address place = {.in6 = {0}};
     socklen_t size = sizeof place;
@@ -233,7 +233,7 @@ static union ip_address place_of(int fd)
 
 static uint16_t port_of(int fd)
 {
-    const union ip_address place = place_of(fd);
+    const union ip_address place = local_address_of(fd);
 
     return ntohs(place.any.sa_family == AF_INET6 ? place.in6.sin6_port : place.in.sin_port);
 }
@@ -296,7 +296,7 @@ struct listener *listener_open(struct event_base *base, struct listener_kind *ki
     struct listener *l = mem_alloc(sizeof *l);
 
     *l = (struct listener){.kind = kind, .cb = cb, .arg = arg};
-    rd_assert(!event_assign(&l->rest, base, -1, 0, listener_rested, l));
+    rd_assert(!event_assign(&l->rest, base, -1, 0, listener_resume, l));
     return l;
 }
 
@@ -360,7 +360,7 @@ void listener_address(const struct listener *l, char *text, size_t size)
 
     text[0] = 0;
     for (int i = 0; i < l->count && used < size; i++) {
-        const union ip_address place = place_of(l->fds[i]);
+        const union ip_address place = local_address_of(l->fds[i]);
         char host[NI_MAXHOST] = "";
         (void)getnameinfo(&place.any, sizeof place, host, sizeof host, NULL, 0, NI_NUMERICHOST);
         bool is_six = place.any.sa_family == AF_INET6;
@@ -401,7 +401,7 @@ bool listener_would_be_local(const struct host_port *address)
 
 /* Returns true if a socket bound to `own` receives packets sent to `to`. With `any_host`, only the
  * address family has to fit. */
-static bool serves(const union ip_address *own, const union ip_address *to, bool any_host)
+static bool receives_packets_for(const union ip_address *own, const union ip_address *to, bool any_host)
 {
     const sa_family_t family = own->any.sa_family;
 
@@ -415,14 +415,14 @@ static bool serves(const union ip_address *own, const union ip_address *to, bool
 
 /* Returns true if a connection to `to` can arrive at a socket bound to one of `owns`. A router may
  * forward an address of another host to any address and port of its family. */
-static bool reaches(const union ip_address *to, const struct address_list *owns, bool is_same_port)
+static bool can_reach(const union ip_address *to, const struct address_list *owns, bool is_same_port)
 {
     const int fd = listener_socket(to, SOCK_DGRAM, 0);
     bool does = false;
 
     fd_close(fd);
     for (uint32_t i = 0; i < owns->count; i++) {
-        does = does || (serves(&owns->items[i], to, fd < 0) && (fd < 0 || is_same_port));
+        does = does || (receives_packets_for(&owns->items[i], to, fd < 0) && (fd < 0 || is_same_port));
     }
     return does;
 }
@@ -442,12 +442,12 @@ bool listener_would_miss(const struct host_port *listen, const char *address, bo
         /* Other hosts do not resolve the name of this one to 127.0.1.1. */
         const bool is_unknown = is_loopback(a) && !units_is_loopback(address);
 
-        misses = misses && !is_unknown && !reaches(a, &owns, to.port == listen->port);
+        misses = misses && !is_unknown && !can_reach(a, &owns, to.port == listen->port);
     }
     return misses;
 }
 
-int listener_try(const struct host_port *address, int type)
+int listener_test_bind(const struct host_port *address, int type)
 {
     struct address_list list = {0};
 
@@ -470,7 +470,7 @@ enum listener_presence listener_presence_of(const union ip_address *address)
     if (fd < 0) {
         return fd == -EADDRNOTAVAIL ? LISTENER_ABSENT : LISTENER_UNKNOWN;
     }
-    at = place_of(fd);
+    at = local_address_of(fd);
     const int error = connect(fd, &at.any, ip_address_size(&at)) ? errno : 0;
     (void)close(fd);
     return !error ? LISTENER_PRESENT : error == ENETUNREACH ? LISTENER_ABSENT : LISTENER_UNKNOWN;
@@ -481,7 +481,7 @@ enum listener_presence listener_presence(const struct listener *l)
     enum listener_presence presence = LISTENER_ABSENT;
 
     for (int i = 0; i < l->count && presence == LISTENER_ABSENT; i++) {
-        const union ip_address place = place_of(l->fds[i]);
+        const union ip_address place = local_address_of(l->fds[i]);
 
         presence = listener_presence_of(&place);
     }
@@ -491,7 +491,7 @@ enum listener_presence listener_presence(const struct listener *l)
 bool listener_is_local(const struct listener *l)
 {
     for (int i = 0; i < l->count; i++) {
-        const union ip_address place = place_of(l->fds[i]);
+        const union ip_address place = local_address_of(l->fds[i]);
 
         if (place.any.sa_family != AF_UNIX && !is_loopback(&place)) {
             return false;

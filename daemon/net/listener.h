@@ -25,7 +25,7 @@ enum {
      * has an equal share, so a flood on one does not block the others. */
     LISTENER_ACCEPTS_MAX = 64,
     SHORTAGE_REST_MS = 250,
-    SHORTAGE_SAID_MS = 60000,
+    SHORTAGE_LOG_MS = 60000,
 };
 
 /* Makes all listeners of the process remember their hosts' addresses in this book, and use them if
@@ -48,7 +48,7 @@ typedef bool listener_cb(void *arg, int fd, const struct sockaddr *from);
 struct listener_kind { /* listeners of one kind report a shortage of descriptors together */
     const char *module;  /* the module name in log lines */
     int backlog;
-    mono_ms said;  /* when a shortage was last logged; 0: never */
+    mono_ms logged_at;  /* when a shortage was last logged; 0: never */
     bool is_short; /* logged, and not reported as over yet */
 };
 
@@ -100,6 +100,6 @@ enum listener_presence listener_presence_of(const union ip_address *address);
 enum listener_presence listener_presence(const struct listener *l);
 /* Tests whether a socket of this type can be bound to `address`. Returns 0 or -errno. A host name
  * passes untested, because its lookup would block the loop. */
-int listener_try(const struct host_port *address, int type);
+int listener_test_bind(const struct host_port *address, int type);
 
 #endif

@@ -77,7 +77,7 @@ int net_open(struct event_base *base, const struct net_config *config, const str
     n->ops = *ops;
     conn_env_init(&n->conns, base, &n->stats);
     n->conns.tls = config->tls ? tls_context_ref(config->tls) : NULL;
-    n->conns.plain_too = config->plain_too;
+    n->conns.allows_plain = config->allows_plain;
     n->trouble = mem_alloc(NET_TROUBLE_SIZE);
     n->resolver = resolver_new(base);
     prng_seed(&n->prng, mono_now_us() ^ ((uint64_t)getpid() << 32));
@@ -139,7 +139,7 @@ void net_close(struct net *n)
 
 void net_turn(struct net *n)
 {
-    conn_env_shake(&n->conns);
+    conn_env_step_handshakes(&n->conns);
     if (n->listener) {
         listener_hold(n->listener, net_is_full(n));
     }
@@ -180,7 +180,7 @@ void net_set_hello(struct net *n, const struct peer_hello *hello)
     bool is_first = n->hellos[NODE_MEMBER].hash == 0;
     struct link *l;
 
-    net_take_hello(n, hello);
+    net_store_hello(n, hello);
     if (is_first && n->listener) {
         listener_start(n->listener);
     }
@@ -219,7 +219,7 @@ void net_set_targets(struct net *n, const struct node_target *targets, uint32_t 
     }
     for (uint32_t i = 0; i < count; i++) {
         l = link_find(n, targets[i].id);
-        if (l && !targets[i].now) {
+        if (l && !targets[i].is_urgent) {
             continue;
         }
         l = l ? l : link_new(n, &targets[i]);
@@ -241,7 +241,7 @@ void net_send(struct net *n, raft_id to, const struct peer_msg *msg)
     }
     if (!queue_put(&l->conn->out, msg, n->config.queue_bytes_max)) {
         n->stats.dropped++;
-        link_owe_down(l);
+        link_report_down(l);
     }
 }
 
@@ -319,7 +319,7 @@ void net_host(const struct net *n, raft_id id, bool is_self, char host[SOCKET_HO
     }
 }
 
-const char *net_trouble(const struct net *n, raft_id id)
+const char *net_link_error(const struct net *n, raft_id id)
 {
     const struct link *l = link_find(n, id);
 
@@ -333,7 +333,7 @@ const char *net_trouble(const struct net *n, raft_id id)
     return n->trouble;
 }
 
-void net_bound(const struct net *n, char *text, size_t size)
+void net_listen_addresses(const struct net *n, char *text, size_t size)
 {
     listener_address(n->listener, text, size);
 }

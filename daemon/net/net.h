@@ -10,7 +10,7 @@
  *
  * With TLS both sides show certificates (tls.h). The id in a hello has to be the one in the
  * certificate, and we send a hello only after the certificate has named the node that we
- * dialled. With `plain_too` this holds only for peers that speak TLS: each dial begins with TLS,
+ * dialled. With `allows_plain` this holds only for peers that speak TLS: each dial begins with TLS,
  * and is repeated without it if the peer has none.
  *
  * If two processes run from copies of one data directory, the one at the member's address
@@ -87,14 +87,14 @@ struct net_ops {
 
 struct net_config {
     struct host_port listen;
-    bool only_dials; /* there is no listener: do not call net_bound() or net_is_local() */
+    bool only_dials; /* there is no listener: do not call net_listen_addresses() or net_is_local() */
     /* The longest time between two dials. It starts small and doubles until a hello is accepted. */
     uint32_t backoff_max_ms;
     /* TCP_USER_TIMEOUT: a link with unacknowledged bytes for this long is dead. */
     uint32_t user_timeout_ms;
     uint64_t queue_bytes_max;  /* per peer */
     struct tls_context *tls;   /* NULL: no TLS. net_open() takes a reference of its own */
-    bool plain_too;            /* with tls: use plain frames with peers that have no TLS */
+    bool allows_plain;            /* with tls: use plain frames with peers that have no TLS */
     struct address_book *book; /* where the members were reached last. Borrowed; may be NULL */
 };
 
@@ -107,7 +107,7 @@ void net_close(struct net *n);
 /* Replaces the TLS settings; `tls` must not be NULL. New connections use them at once. Existing
  * connections are replaced one after the other, because what was trusted before may not be trusted
  * any more. */
-void net_set_tls(struct net *n, struct tls_context *tls, bool plain_too);
+void net_set_tls(struct net *n, struct tls_context *tls, bool allows_plain);
 
 /* Sets our own hello. If it has changed, it is sent on every connection at once; nodes that are
  * not members get only parts of it. Call this also when our knowledge of the members has
@@ -132,9 +132,9 @@ struct net_probe_outcome net_probe_result(const struct link *probe);
 void net_probe_close(struct link *probe);
 
 /* Starts trial connections that test whether the links that are up could be made again in both
- * directions with these TLS settings. The links themselves stay. net_tried() returns the
+ * directions with these TLS settings. The links themselves stay. net_trial_result() returns the
  * results. */
-void net_try(struct net *n, struct tls_context *tls, bool plain_too);
+void net_start_trials(struct net *n, struct tls_context *tls, bool allows_plain);
 enum net_trial {
     NET_TRIAL_PASSED, /* or none is possible, because there is no link */
     NET_TRIAL_OPEN,
@@ -142,7 +142,7 @@ enum net_trial {
     NET_TRIAL_UNRESOLVED, /* our dial has failed, because the peer's name has no address */
     NET_TRIAL_UNANSWERED, /* the peer has not dialled back */
 };
-enum net_trial net_tried(const struct net *n, raft_id id, const char **why);
+enum net_trial net_trial_result(const struct net *n, raft_id id, const char **why);
 
 /* Queues a message. It is encoded at once and stays the caller's. If there is no accepted link,
  * it is dropped. Heartbeats, votes and replies overtake entries between two frames. */
@@ -166,14 +166,14 @@ const char *net_address(const struct net *n, raft_id id);
 void net_host(const struct net *n, raft_id id, bool is_self, char host[SOCKET_HOST_SIZE]);
 /* Returns why there is no link to node `id`, for `status`, or "" if the link is up. The text is
  * borrowed until the next call. */
-const char *net_trouble(const struct net *n, raft_id id);
+const char *net_link_error(const struct net *n, raft_id id);
 
 struct net_stats { /* only the tests read them */
     uint64_t frames_in, frames_out, bytes_in, bytes_out;
     uint64_t refused_hellos, bad_frames, dropped;
     uint32_t inbound, outbound;
 };
-void net_bound(const struct net *n, char *text, size_t size); /* the listening addresses, as text */
+void net_listen_addresses(const struct net *n, char *text, size_t size); /* the listening addresses, as text */
 /* whether this host still has a listening address */
 enum listener_presence net_presence(const struct net *n);
 bool net_is_dialled(const struct net *n); /* true if a member has a connection to this node */

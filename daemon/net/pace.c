@@ -20,10 +20,10 @@ void pace_init(struct pace *p)
     *p = (struct pace){.window = PACE_WINDOW_MIN, .wait_ms = 1};
 }
 
-void pace_is_short(struct pace *p, bool is_short)
+void pace_set_limited(struct pace *p, bool is_limited)
 {
-    p->is_short = is_short;
-    p->since_us = is_short ? p->since_us : 0;
+    p->is_limited = is_limited;
+    p->since_us = is_limited ? p->since_us : 0;
 }
 
 void pace_wrote(struct pace *p, size_t size)
@@ -31,7 +31,7 @@ void pace_wrote(struct pace *p, size_t size)
     p->out_max += size;
 }
 
-static size_t within(size_t value, size_t least, size_t most)
+static size_t clamp_size(size_t value, size_t least, size_t most)
 {
     return value < least ? least : min_u64(value, most);
 }
@@ -53,33 +53,33 @@ static uint64_t slack_us(uint32_t trip_us)
 
 /* Adjusts the window to the link's speed, measured by the bytes acknowledged since the last sample.
  * Call it only if more bytes were waiting during all that time. */
-static void sample(struct pace *p, const struct pace_tcp_info *sight)
+static void sample(struct pace *p, const struct pace_tcp_info *tcp)
 {
-    uint64_t took_us = sight->now_us - p->since_us;
-    uint64_t bytes = sight->acked - p->acked;
+    uint64_t took_us = tcp->now_us - p->since_us;
+    uint64_t bytes = tcp->acked - p->acked;
 
-    if (!is_sample(p, bytes, took_us, sight->trip_us)) {
+    if (!is_sample(p, bytes, took_us, tcp->trip_us)) {
         return;
     }
-    uint64_t delay_us = sight->trip_us + slack_us(sight->trip_us);
-    size_t fit = within((size_t)(bytes * delay_us / took_us), p->window / 2, p->window * 2);
-    p->window = within(fit, PACE_WINDOW_MIN, PACE_WINDOW_MAX);
+    uint64_t delay_us = tcp->trip_us + slack_us(tcp->trip_us);
+    size_t fit = clamp_size((size_t)(bytes * delay_us / took_us), p->window / 2, p->window * 2);
+    p->window = clamp_size(fit, PACE_WINDOW_MIN, PACE_WINDOW_MAX);
     uint64_t half_ms = bytes ? p->window / 2 * took_us / bytes / 1000 : 2 * (uint64_t)p->wait_ms;
-    p->wait_ms = (uint32_t)within((size_t)half_ms, 1, WAIT_MAX_MS);
-    p->since_us = sight->now_us;
-    p->acked = sight->acked;
+    p->wait_ms = (uint32_t)clamp_size((size_t)half_ms, 1, WAIT_MAX_MS);
+    p->since_us = tcp->now_us;
+    p->acked = tcp->acked;
 }
 
-size_t pace_update(struct pace *p, const struct pace_tcp_info *sight)
+size_t pace_update(struct pace *p, const struct pace_tcp_info *tcp)
 {
-    p->out_max = sight->out;
-    if (p->is_short && p->since_us) {
-        sample(p, sight);
-    } else if (p->is_short) {
-        p->since_us = sight->now_us;
-        p->acked = sight->acked;
+    p->out_max = tcp->out;
+    if (p->is_limited && p->since_us) {
+        sample(p, tcp);
+    } else if (p->is_limited) {
+        p->since_us = tcp->now_us;
+        p->acked = tcp->acked;
     }
-    return sight->out < p->window ? p->window - sight->out : 0;
+    return tcp->out < p->window ? p->window - tcp->out : 0;
 }
 
 size_t pace_allowed(struct pace *p, int fd)
@@ -88,7 +88,7 @@ size_t pace_allowed(struct pace *p, int fd)
     socklen_t size = sizeof info;
     int out = 0;
 
-    if (!p->is_short && p->out_max < p->window / 2) {
+    if (!p->is_limited && p->out_max < p->window / 2) {
         return p->window - p->out_max;
     }
     if (ioctl(fd, SIOCOUTQ, &out) || getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size)) {

@@ -25,8 +25,8 @@ enum {
 struct pace {
     size_t window;     /* bytes that may be written and not acknowledged */
     size_t out_max;    /* the most that may be unacknowledged now */
-    bool is_short;     /* more bytes wait than may be written */
-    uint64_t since_us; /* is_short has been true since then; 0: not measured yet */
+    bool is_limited;     /* more bytes wait than may be written */
+    uint64_t since_us; /* is_limited has been true since then; 0: not measured yet */
     uint64_t acked;    /* bytes acknowledged at since_us */
     uint32_t wait_ms;  /* about the time until more may be written */
 };
@@ -39,7 +39,7 @@ size_t pace_allowed(struct pace *p, int fd);
 void pace_wrote(struct pace *p, size_t size);
 /* Records whether more bytes are waiting than may be written. The link's speed can be measured only
  * while that is so. */
-void pace_is_short(struct pace *p, bool is_short);
+void pace_set_limited(struct pace *p, bool is_limited);
 
 /* What the kernel knows about a connection. */
 struct pace_tcp_info {
@@ -50,6 +50,6 @@ struct pace_tcp_info {
 };
 /* Updates the window from the kernel's figures, and returns how many bulk bytes may be written now.
  * This is pace_allowed() without the system calls. */
-size_t pace_update(struct pace *p, const struct pace_tcp_info *sight);
+size_t pace_update(struct pace *p, const struct pace_tcp_info *tcp);
 
 #endif

@@ -15,7 +15,7 @@
 
 /* Returns true if a replaced link is not up again yet, and still has time left. Logs an error for a
  * link whose time has run out. */
-static bool waits(struct net *n)
+static bool waits_for_renewed_link(struct net *n)
 {
     struct link *l;
 
@@ -129,21 +129,21 @@ void net_renew(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     review_peers(n);
-    if (waits(n) || renew_link(n) || renew_inbound(&n->accepted) || renew_inbound(&n->strangers)) {
+    if (waits_for_renewed_link(n) || renew_link(n) || renew_inbound(&n->accepted) || renew_inbound(&n->strangers)) {
         (void)event_add(&n->renewal, MONO_TIMEVAL(NET_RENEW_MS));
     } else {
         log_notice("net", "all connections use the certificates in force");
     }
 }
 
-void net_set_tls(struct net *n, struct tls_context *tls, bool plain_too)
+void net_set_tls(struct net *n, struct tls_context *tls, bool allows_plain)
 {
     struct tls_context *old = n->conns.tls;
     struct link *l;
 
     n->conns.tls = tls_context_ref(tls);
-    n->conns.plain_too = plain_too;
-    n->conns.era++;
+    n->conns.allows_plain = allows_plain;
+    n->conns.tls_generation++;
     tls_context_unref(old);
     TAILQ_FOREACH (l, &n->links, entry) {
         if (l->state == LINK_CONNECTING) {

@@ -73,14 +73,14 @@ struct tls_phrases {
     const char *bad_certificate;   /* the peer refuses our certificate; its reason follows */
 };
 
-static const struct tls_phrases member_words = {
+static const struct tls_phrases member_phrases = {
     .plain = "speaks no TLS; set [tls] there, or take it away here",
     .alpn = "speaks TLS, but not " TLS_ALPN,
     .unknown_ca = "refuses our certificate: the CA that signed it is not in tls.ca there",
     .bad_certificate = "refuses our certificate: ",
 };
 
-static const struct tls_phrases client_words = {
+static const struct tls_phrases client_phrases = {
     .plain = "speaks no TLS; write https:// there, or set https = no here",
     .alpn = "speaks TLS, but not " TLS_ALPN_WEB,
     .unknown_ca = "refuses our certificate: it does not know the CA; give it tls.ca "
@@ -89,9 +89,9 @@ static const struct tls_phrases client_words = {
         "refuses our certificate; is the host name that it asked for in there? It says: ",
 };
 
-static const struct tls_phrases *words_of(const struct tls *t)
+static const struct tls_phrases *phrases_for(const struct tls *t)
 {
-    return t->end == TLS_SERVES ? &client_words : &member_words;
+    return t->end == TLS_SERVES ? &client_phrases : &member_phrases;
 }
 
 static int refuse(struct tls *t, const char *what, const char *detail)
@@ -168,18 +168,18 @@ static int refused_by_alert(struct tls *t, int alert)
                       "");
     case SSL_AD_UNKNOWN_CA:
         t->foreign = t->end == TLS_ACCEPTS && has_protocol(t);
-        return refuse(t, words_of(t)->unknown_ca, "");
+        return refuse(t, phrases_for(t)->unknown_ca, "");
     case SSL_AD_CERTIFICATE_REQUIRED:
         return refuse(t, "refuses us: no certificate was shown", "");
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
     case SSL_AD_CERTIFICATE_REVOKED:
     case SSL_AD_CERTIFICATE_UNKNOWN:
-        return refuse(t, words_of(t)->bad_certificate, SSL_alert_desc_string_long(alert));
+        return refuse(t, phrases_for(t)->bad_certificate, SSL_alert_desc_string_long(alert));
     case SSL_AD_PROTOCOL_VERSION:
         return refuse(t, "speaks no TLS 1.3", "");
     case SSL_AD_NO_APPLICATION_PROTOCOL:
-        return refuse(t, words_of(t)->alpn, "");
+        return refuse(t, phrases_for(t)->alpn, "");
     default:
         return refuse(t, "ends TLS with the alert: ", SSL_alert_desc_string_long(alert));
     }
@@ -188,7 +188,7 @@ static int refused_by_alert(struct tls *t, int alert)
 static int refuse_plain(struct tls *t)
 {
     t->plain = t->signs.lacks_tls = true;
-    return refuse(t, words_of(t)->plain, "");
+    return refuse(t, phrases_for(t)->plain, "");
 }
 
 static int refuse_error(struct tls *t, unsigned long error)
@@ -208,7 +208,7 @@ static int refuse_error(struct tls *t, unsigned long error)
     case SSL_R_VERSION_TOO_LOW:
         return refuse(t, "speaks no TLS 1.3", "");
     case SSL_R_NO_APPLICATION_PROTOCOL:
-        return refuse(t, words_of(t)->alpn, "");
+        return refuse(t, phrases_for(t)->alpn, "");
     case SSL_R_WRONG_VERSION_NUMBER:
         if (!t->is_head_checked) { /* its answer came before the check of the first byte */
             return refuse_plain(t);
@@ -300,7 +300,7 @@ int tls_handshake(struct tls *t)
     int rc = SSL_do_handshake(t->ssl);
     if (rc == 1) {
         t->wants_write = false;
-        return has_protocol(t) || t->end == TLS_SERVES ? 0 : refuse(t, words_of(t)->alpn, "");
+        return has_protocol(t) || t->end == TLS_SERVES ? 0 : refuse(t, phrases_for(t)->alpn, "");
     }
     code = code_of(t, rc, errno);
     if (code == 0 || code == -ECONNRESET || code == -EPIPE) {

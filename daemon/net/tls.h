@@ -82,7 +82,7 @@ bool tls_context_lacks_hosts_of(const struct tls_context *x, const struct tls_co
 bool tls_context_is_prepared(const struct tls_context *x);
 /* Returns why peers with the same CAs would refuse our certificate now, or NULL if they would
  * accept it. */
-const char *tls_context_refused_now(const struct tls_context *x);
+const char *tls_context_verify_error(const struct tls_context *x);
 /* Returns the certificate information for our hello at the time `now`, in seconds since 1970. The
  * caller sets the mode. */
 struct peer_tls tls_context_hello_info(const struct tls_context *x, int64_t now);
@@ -99,7 +99,7 @@ bool tls_context_has_needless_root(const struct tls_context *x, enum tls_file fi
 
 /* Returns true if the cluster name is also a valid host name. Clients written in Go refuse a
  * certificate if the host part of one of its URIs is not. */
-bool tls_name_is_host(const char *cluster);
+bool tls_name_is_valid_host(const char *cluster);
 
 /* ---- Session ---- */
 

@@ -208,7 +208,7 @@ static int load_key(struct tls_context *x, const struct tls_files *files, struct
     return why->size == 0 ? 0 : -RD_ECONFIG;
 }
 
-static int trust(SSL_CTX *ctx, const char *path, uint64_t *digest, struct buf *why)
+static int load_trusted_cas(SSL_CTX *ctx, const char *path, uint64_t *digest, struct buf *why)
 {
     if (file_digest(path, digest, why)) {
         return -RD_ECONFIG;
@@ -227,7 +227,7 @@ static int load_ca(struct tls_context *x, const struct tls_files *files, struct 
         x->digests[TLS_CA] = files->trust->digests[TLS_CA];
         return 0;
     }
-    return trust(x->ctx, files->ca, &x->digests[TLS_CA], why);
+    return load_trusted_cas(x->ctx, files->ca, &x->digests[TLS_CA], why);
 }
 
 /* ---- Checks ---- */
@@ -299,7 +299,7 @@ static int verify(const struct tls_context *x, bool now)
     return error ? error : verify_chain(x->ctx, cert, chain, X509_PURPOSE_SSL_CLIENT, now);
 }
 
-const char *tls_context_refused_now(const struct tls_context *x)
+const char *tls_context_verify_error(const struct tls_context *x)
 {
     int error = verify(x, true);
 
@@ -317,7 +317,7 @@ struct peer_tls tls_context_hello_info(const struct tls_context *x, int64_t now)
         info.fault = PEER_TLS_EARLY;
     } else if (now >= x->times.ca_until &&
                (x->times.cert_until == x->times.ca_until ||
-                (now < x->times.cert_until && tls_context_refused_now(x)))) {
+                (now < x->times.cert_until && tls_context_verify_error(x)))) {
         info.fault = PEER_TLS_CA_EXPIRED;
     } else if (now >= x->times.cert_until) {
         info.fault = PEER_TLS_EXPIRED;
@@ -374,7 +374,7 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *o
     return rc == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
-static void set_rules(SSL_CTX *ctx, unsigned char *protocol)
+static void set_protocol_options(SSL_CTX *ctx, unsigned char *protocol)
 {
     static char groups[] = MODULES_TLS_GROUPS; /* not const, because the macro casts it away */
 
@@ -409,7 +409,7 @@ static void open_web_context(struct tls_context *x)
 
     x->web = SSL_CTX_new(TLS_server_method());
     rd_assert(x->web);
-    set_rules(x->web, web_protocol);
+    set_protocol_options(x->web, web_protocol);
     (void)SSL_CTX_set_mode(x->web, SSL_MODE_RELEASE_BUFFERS);
     (void)SSL_CTX_get0_chain_certs(x->ctx, &chain);
     rd_assert(SSL_CTX_use_cert_and_key(x->web, SSL_CTX_get0_certificate(x->ctx),
@@ -429,7 +429,7 @@ static int load_client_ca(struct tls_context *x, const struct tls_files *files, 
         x->digests[TLS_CLIENT_CA] = files->trust->digests[TLS_CLIENT_CA];
         return 0;
     }
-    return trust(x->web, files->client_ca, &x->digests[TLS_CLIENT_CA], why);
+    return load_trusted_cas(x->web, files->client_ca, &x->digests[TLS_CLIENT_CA], why);
 }
 
 static int load_all(struct tls_context *x, const struct tls_files *files, enum tls_file *which,
@@ -463,7 +463,7 @@ static struct tls_context *open_context(const char *cluster, raft_id id)
     tls_name_prefix(cluster, x->prefix);
     x->ctx = SSL_CTX_new(TLS_method());
     rd_assert(x->ctx);
-    set_rules(x->ctx, member_protocol);
+    set_protocol_options(x->ctx, member_protocol);
     require_certificate(x->ctx);
     rd_assert(SSL_CTX_set_alpn_protos(x->ctx, member_protocol, sizeof member_protocol - 1) == 0);
     return x;

@@ -92,7 +92,7 @@ static void record_cas(struct tls_context *x, const STACK_OF(X509) * trusted)
             x->times.last_ca_until = until;
         }
         if (sk_X509_num(trusted) <= PEER_TRUSTS_MAX) {
-            x->hello_info.trusts[i] = tls_ca_id(ca);
+            x->hello_info.trusted_cas[i] = tls_ca_id(ca);
         }
     }
 }

@@ -89,7 +89,7 @@ void tls_name_prefix(const char *cluster, char prefix[TLS_URI_SIZE])
 }
 
 /* Applies the same rules as Go's crypto/x509. */
-bool tls_name_is_host(const char *cluster)
+bool tls_name_is_valid_host(const char *cluster)
 {
     bool in_label = false;
 

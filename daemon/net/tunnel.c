@@ -70,7 +70,7 @@ static void stop_waiting(struct tunnel *t)
     (void)event_del(&t->deadline);
 }
 
-static void enter(struct tunnel *t, enum tunnel_state state)
+static void enter_state(struct tunnel *t, enum tunnel_state state)
 {
     stop_waiting(t);
     t->state = state;
@@ -100,14 +100,14 @@ static void fail(struct tunnel *t, int code)
 
     if (code != -RD_ETLS) {
         log_debug("net", "HTTPS connection ended", LOG_STR("address", t->peer), LOG_ERR(code));
-        enter(t, TUNNEL_BROKEN);
+        enter_state(t, TUNNEL_BROKEN);
         return;
     }
     log_refused(t, tls_why(t->tls));
     if (tls_is_plain(t->tls)) {
         (void)send(t->fd, answer, strlen(answer), MSG_NOSIGNAL);
     }
-    enter(t, TUNNEL_REFUSED);
+    enter_state(t, TUNNEL_REFUSED);
 }
 
 static void check_client(struct tunnel *t)
@@ -115,7 +115,7 @@ static void check_client(struct tunnel *t)
     if (!tls_is_accepted_by(t->tls, t->all->tls)) {
         log_refused(t, "has a certificate that has expired, or whose CA has left api.client_ca");
         (void)shutdown(t->fd, SHUT_RDWR);
-        enter(t, TUNNEL_BROKEN);
+        enter_state(t, TUNNEL_BROKEN);
     }
 }
 
@@ -146,7 +146,7 @@ static void discard_cb(evutil_socket_t fd, short what, void *tunnel)
 
 /* Lets an established tunnel linger until the client closes. A plain close would reset the
  * connection if the client still sends, and the reset would destroy the last bytes. */
-void tunnel_let_go(struct tunnel *t)
+void tunnel_release(struct tunnel *t)
 {
     struct tunnels *ts = t->all;
 
@@ -172,7 +172,7 @@ void tunnel_let_go(struct tunnel *t)
 
 /* ---- Bytes ---- */
 
-bool tunnel_is_shaking(const struct tunnel *t)
+bool tunnel_is_handshaking(const struct tunnel *t)
 {
     return t->state == TUNNEL_SHAKES;
 }
@@ -234,7 +234,7 @@ static void shake_cb(evutil_socket_t fd, short what, void *tunnel)
     TAILQ_INSERT_TAIL(&t->all->waiting, t, waiting);
 }
 
-static void shake(struct tunnel *t)
+static void step_handshake(struct tunnel *t)
 {
     TAILQ_REMOVE(&t->all->waiting, t, waiting);
     t->is_waiting = false;
@@ -244,7 +244,7 @@ static void shake(struct tunnel *t)
     } else if (code) {
         fail(t, code);
     } else {
-        enter(t, TUNNEL_OPEN);
+        enter_state(t, TUNNEL_OPEN);
         check_client(t); /* a reload may have come during the handshake */
     }
 }
@@ -260,10 +260,10 @@ static void deadline_cb(evutil_socket_t fd, short what, void *tunnel)
     }
     static_assert(TUNNEL_SHAKE_MS == 5000, "the line below and docs/design/network.md say 5 s");
     log_refused(t, "has not finished the TLS handshake within 5 s");
-    enter(t, TUNNEL_BROKEN);
+    enter_state(t, TUNNEL_BROKEN);
 }
 
-struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg)
+struct tunnel *tunnels_accept(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg)
 {
     struct tunnel *t = mem_alloc(sizeof *t);
 
@@ -317,7 +317,7 @@ void tunnels_turn(struct tunnels *ts)
     struct tunnel *t;
 
     for (int i = 0; i < TUNNEL_SHAKES_MAX && (t = TAILQ_FIRST(&ts->waiting)) != NULL; i++) {
-        shake(t);
+        step_handshake(t);
     }
 }
 

@@ -1,11 +1,11 @@
 /* tunnel.h - TLS for the connections of a server: the handshake, the bytes, and an orderly end.
  *
- * The tunnel waits for the socket during the handshake and after tunnel_let_go(). In between, the
+ * The tunnel waits for the socket during the handshake and after tunnel_release(). In between, the
  * server does.
  *
  * Threads:   loop thread only.
- * Ownership: the tunnel takes the socket, and keeps it open at least until tunnel_let_go().
- * Limits:    After tunnel_let_go() the client has TUNNEL_LINGER_MS to close. Of more than
+ * Ownership: the tunnel takes the socket, and keeps it open at least until tunnel_release().
+ * Limits:    After tunnel_release() the client has TUNNEL_LINGER_MS to close. Of more than
  *            TUNNELS_LEAVING_MAX such tunnels, the oldest is closed.
  *            A turn does TUNNEL_SHAKES_MAX steps of handshakes, in the order of arrival. A whole
  *            handshake may take TUNNEL_SHAKE_MS.
@@ -39,13 +39,13 @@ void tunnels_free(struct tunnels *ts);
 void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls);
 
 /* Begins the handshake on `fd`, which is non-blocking. `changed` runs when the handshake is over, and
- * when the tunnel ends by itself. It must not call tunnel_let_go(). */
-struct tunnel *tunnels_enter(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg);
+ * when the tunnel ends by itself. It must not call tunnel_release(). */
+struct tunnel *tunnels_accept(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg);
 /* Releases a tunnel, which closes once the written bytes are delivered. No event of the server may
  * be pending on the socket. */
-void tunnel_let_go(struct tunnel *t);
+void tunnel_release(struct tunnel *t);
 
-bool tunnel_is_shaking(const struct tunnel *t);
+bool tunnel_is_handshaking(const struct tunnel *t);
 /* These read and write after the handshake, and return a number of bytes or -EAGAIN. Any error ends
  * the tunnel; a read then returns 0, and a write -EPIPE. Bytes that a write has not taken must be
  * passed again. */

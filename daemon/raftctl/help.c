@@ -78,7 +78,7 @@ static void put_globals(struct buf *out)
 
 /* Appends an option to the usage line, and starts a new line if it would be too long. `*line` is
  * the offset of the current line in `out`. */
-static void put_use(struct buf *out, size_t *line, const char *words)
+static void put_usage_item(struct buf *out, size_t *line, const char *words)
 {
     if (out->size - *line + 1 + strlen(words) > WIDTH) {
         buf_put_str(out, "\n          ");
@@ -106,10 +106,10 @@ void help_usage_line(const struct command *command, struct buf *out)
         (void)snprintf(words, sizeof words,
                        command_requires(command, *o) ? "--%s%s%s" : "[--%s%s%s]",
                        ctl_options[*o].name, value ? " " : "", value ? value : "");
-        put_use(out, &line, words);
+        put_usage_item(out, &line, words);
     }
     if (rest) { /* options have to come before "-- CMD..." */
-        put_use(out, &line, rest);
+        put_usage_item(out, &line, rest);
     }
     buf_put_u8(out, '\n');
 }

@@ -37,19 +37,19 @@ static const char *socket_path(const struct invocation *inv)
 /* Prints the error, with the usage line after a usage error, and returns the exit status. Passwords
  * are hidden in the message, because a misplaced argument may contain one, and the message may
  * reach a log. */
-static int fail(const struct ctl *ctl, const struct command *command, char **argv,
+static int report_failure(const struct ctl *ctl, const struct command *command, char **argv,
                 struct ctl_error *e)
 {
-    const bool is_check = plugin_is_meant(command, argv);
+    const bool is_check = plugin_is_requested(command, argv);
     struct buf usage = BUF_INIT;
 
     for (; *argv && (e->code == -RD_EUSAGE || e->code == -RD_EINVALID); argv++) {
-        typed_hide(e->message, *argv);
+        typed_hide_secret(e->message, *argv);
     }
     if (is_check) {
         return plugin_fail(e);
     }
-    int status = ctl_report(ctl, command ? command->name : NULL, e);
+    int status = ctl_report_error(ctl, command ? command->name : NULL, e);
 
     if (e->code == -RD_EUSAGE && !ctl->json) {
         help_usage_line(command, &usage);
@@ -60,24 +60,24 @@ static int fail(const struct ctl *ctl, const struct command *command, char **arg
     return status;
 }
 
-static void end_by(int number)
+static void exit_on_signal(int number)
 {
     _exit(128 + number);
 }
 
 /* Installs handlers that exit on the usual termination signals if raftctl is PID 1, as in a
  * container, because the kernel then ignores signals that have no handler. */
-static void end_as_any_process(void)
+static void handle_signals_as_pid_1(void)
 {
     static const int ending[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
-    const struct sigaction end = {.sa_handler = end_by};
+    const struct sigaction end = {.sa_handler = exit_on_signal};
 
     for (size_t i = 0; getpid() == 1 && i < sizeof ending / sizeof ending[0]; i++) {
         (void)sigaction(ending[i], &end, NULL);
     }
 }
 
-static int run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int run_with_audit(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     if (!inv->command->is_audited || inv->set[OPT_DRY_RUN]) {
         return command_run(ctl, inv, e);
@@ -99,14 +99,14 @@ int main(int argc, char **argv)
     struct ctl_error e;
 
     (void)pthread_sigmask(SIG_BLOCK, &stops, &mask);
-    if (stdfd_ensure()) {
+    if (stdfd_ensure_open()) {
         return 1; /* there is no stderr to report it to */
     }
-    last_words_name("raftctl");
-    end_as_any_process();
+    last_words_set_program("raftctl");
+    handle_signals_as_pid_1();
     modules_exclude();
     /* `restore` and `reset` also work on a host whose data is missing or damaged. */
-    config_set_id_places((struct config_id_readers){store_node_id, tls_node_id, true});
+    config_set_id_readers((struct config_id_readers){store_node_id, tls_node_id, true});
     json_set_alloc_funcs(mem_alloc, mem_free);
     int code = options_parse(command_table, argc > 0 ? (uint32_t)argc - 1 : 0, argv + 1, &inv, &e);
     struct ctl ctl = {
@@ -114,21 +114,21 @@ int main(int argc, char **argv)
         .timeout_ms = options_number(&inv, OPT_TIMEOUT, CTL_TIMEOUT_DEFAULT_MS),
         .json = inv.set[OPT_JSON],
         .quiet = inv.set[OPT_QUIET],
-        .streams = backup_streams(&inv),
+        .stdout_is_data = backup_streams(&inv),
         .commands = command_table,
     };
     if (code || inv.set[OPT_VERSION] || inv.set[OPT_HELP] || !inv.command->awaits_stop) {
         (void)pthread_sigmask(SIG_SETMASK, &mask, NULL);
     }
     if (code) {
-        return fail(&ctl, inv.command, argv, &e);
+        return report_failure(&ctl, inv.command, argv, &e);
     }
     if (inv.set[OPT_VERSION] || inv.set[OPT_HELP]) {
         code = inv.set[OPT_VERSION] ? ctl_printf(&e, "raftctl " RAFTD_VERSION "\n")
                                     : help_print(command_table, inv.command, &e);
-        return code ? ctl_report(&(struct ctl){0}, NULL, &e) : 0;
+        return code ? ctl_report_error(&(struct ctl){0}, NULL, &e) : 0;
     }
-    int status = run(&ctl, &inv, &e);
+    int status = run_with_audit(&ctl, &inv, &e);
     client_close(&ctl.client);
-    return status < 0 ? fail(&ctl, inv.command, argv, &e) : status;
+    return status < 0 ? report_failure(&ctl, inv.command, argv, &e) : status;
 }

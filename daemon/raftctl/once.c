@@ -6,7 +6,7 @@
 /* Returns the usage error in a command line of `once`, or NULL if there is none. Options without a
  * command are an error, so that a command that was lost through an empty shell variable does not
  * appear to succeed. */
-static const char *mistake_of(const struct invocation *inv)
+static const char *usage_error_of(const struct invocation *inv)
 {
     const bool has_command = inv->rest[0] != NULL;
     const char *every = inv->text[OPT_EVERY];
@@ -31,7 +31,7 @@ static const char *mistake_of(const struct invocation *inv)
 
 int once_run_or_show(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    const char *mistake = mistake_of(inv);
+    const char *mistake = usage_error_of(inv);
 
     if (mistake) {
         (void)ctl_fail(e, -RD_EUSAGE, "%s", mistake);

@@ -45,7 +45,7 @@ struct admin_group {
 
 /* ---- The background job ---- */
 
-static void give_socket(const char *path, gid_t group)
+static void set_socket_group(const char *path, gid_t group)
 {
     struct stat st;
 
@@ -75,7 +75,7 @@ static void resolve_group(void *job)
     l->is_found = true;
     l->id = group.group;
     for (uint32_t i = 0; i < l->sockets_count; i++) {
-        give_socket(l->sockets[i], l->id);
+        set_socket_group(l->sockets[i], l->id);
     }
 }
 

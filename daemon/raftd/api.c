@@ -80,7 +80,7 @@ void raftd_api_set_certs(struct server *s, struct tls_context *x)
     s->api_certs = x ? tls_context_ref(x) : NULL;
 }
 
-bool raftd_access_take(struct server *s, struct raftd_access *access)
+bool raftd_access_apply(struct server *s, struct raftd_access *access)
 {
     report_users_hash(s, access->users);
     bool changed = access->users && api_set_users(s->api, access->users);
@@ -118,7 +118,7 @@ int raftd_api_open(struct server *s)
                                 .probes = {s, show_ready, show_metrics},
                                 .is_open = config_api_may_be_remote(c),
                                 .streams_max = (uint32_t)c->api_max_streams,
-                                .descriptors = server_descriptors()};
+                                .descriptors = server_descriptor_limit()};
     struct raftd_access access;
     struct buf errors = BUF_INIT;
     int refusal = find_sockets(s, &config.listen, &errors) ? -RD_ECONFIG : 0;

@@ -130,12 +130,12 @@ static void deny(struct server *s, int fd, const uid_t *uid)
                         LOG_U64("suppressed", suppressed));
         }
     }
-    api_take_client(s->api, fd, false);
+    api_accept_client(s->api, fd, false);
 }
 
 /* Accepts or rejects a client by the cached result for its account. Returns false if the client has
  * to wait for a lookup instead. */
-static bool decide(struct server *s, const struct waiting_client *c, mono_ms now)
+static bool decide_client(struct server *s, const struct waiting_client *c, mono_ms now)
 {
     const struct cached_decision *last = cached(s->allow, c->uid);
 
@@ -143,7 +143,7 @@ static bool decide(struct server *s, const struct waiting_client *c, mono_ms now
         return false;
     }
     if (last && last->is_allowed) {
-        api_take_client(s->api, c->fd, true);
+        api_accept_client(s->api, c->fd, true);
     } else {
         deny(s, c->fd, &c->uid);
     }
@@ -160,12 +160,12 @@ void raftd_allow_screen(void *server, int fd)
     if (!tcp_find_client_user(fd, &c.uid)) {
         deny(s, fd, NULL);
     } else if (is_allowed(s, &(struct credentials){.uid = c.uid}, NULL)) {
-        api_take_client(s->api, fd, true);
+        api_accept_client(s->api, fd, true);
     } else {
         const mono_ms wait_ms = cached(a, c.uid) ? BACKGROUND_JOB_HANGS_MS : FIRST_LOOKUP_MS;
 
         c.until = a->waiting_count < WAITING_MAX ? now + wait_ms : now;
-        if (!decide(s, &c, now)) {
+        if (!decide_client(s, &c, now)) {
             a->waiting[a->waiting_count++] = c;
         }
     }
@@ -183,7 +183,7 @@ void raftd_allow_turn(struct server *s)
         take_lookup(s);
     }
     for (uint32_t i = 0; i < a->waiting_count; i++) {
-        if (!decide(s, &a->waiting[i], s->now)) {
+        if (!decide_client(s, &a->waiting[i], s->now)) {
             a->waiting[kept++] = a->waiting[i];
         }
     }

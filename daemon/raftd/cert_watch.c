@@ -132,10 +132,10 @@ static struct certificate_facts facts_of(const struct server *s)
                                       .reloaded_until = s->cert_files.reloaded_until};
 }
 
-static void put_end(const char *what, int64_t until, int64_t now, struct buf *out)
+static void put_expiry(const char *what, int64_t until, int64_t now, struct buf *out)
 {
     buf_printf(out, "%s %s on %s", what, now < until ? "expires" : "has expired. It ended",
-               show_date(until).text);
+               show_format_date(until).text);
 }
 
 static void report_expiry(struct server *s)
@@ -145,15 +145,15 @@ static void report_expiry(struct server *s)
     struct buf own = BUF_INIT, ca = BUF_INIT;
 
     if (v.is_last_day && f.last_ca.until <= f.own.until) {
-        put_end("its CA", f.last_ca.until, f.now, &own);
+        put_expiry("its CA", f.last_ca.until, f.now, &own);
     } else {
-        put_end("its certificate", f.own.until, f.now, &own);
+        put_expiry("its certificate", f.own.until, f.now, &own);
     }
     if (s->cert_files.obstacle) {
         buf_printf(&own, ". The new certificate %s, so raftd does not load it by itself",
                    s->cert_files.obstacle);
     }
-    put_end("a CA in its tls.ca", f.first_ca.until, f.now, &ca);
+    put_expiry("a CA in its tls.ca", f.first_ca.until, f.now, &ca);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_EXPIRES, v.expires ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_LAST_DAY, v.is_last_day ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_AUTHORITY_EXPIRES,
@@ -205,13 +205,13 @@ struct cert_poll *raftd_cert_poll_begin(struct server *s)
 
 static void take_successor(struct server *s, struct cert_poll *l)
 {
-    (void)raftd_certs_take(s, l->next, s->config);
+    (void)raftd_certs_apply(s, l->next, s->config);
     raftd_api_set_certs(s, l->next_api);
     l->next = NULL;
     s->cert_files = (struct server_cert_files){0}; /* the next check compares tls.ca */
     log_notice("raftd", "loaded the new certificate, because the old one is at its end",
                LOG_STR("file", l->paths[TLS_CERT]),
-               LOG_STR("not_after", show_date(tls_context_times(s->certs).cert_until).text));
+               LOG_STR("not_after", show_format_date(tls_context_times(s->certs).cert_until).text));
 }
 
 static void take_comparison(struct server *s, struct cert_poll *l)

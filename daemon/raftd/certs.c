@@ -56,11 +56,11 @@ enum tls_file raftd_certs_put_fault(const struct tls_context *x, struct buf *why
 
         buf_printf(why, "it %s %s, and the clock of this host shows %s",
                    is_early ? "is not valid yet. It begins on" : "has expired. It ended on",
-                   show_date(is_early ? times.cert_from : times.cert_until).text,
-                   show_date(now).text);
+                   show_format_date(is_early ? times.cert_from : times.cert_until).text,
+                   show_format_date(now).text);
         return TLS_CERT;
     }
-    const char *refusal = tls_context_refused_now(x); /* a CA may have expired */
+    const char *refusal = tls_context_verify_error(x); /* a CA may have expired */
     if (refusal) {
         buf_put_str(why, refusal);
         return TLS_CA;
@@ -118,7 +118,7 @@ void raftd_certs_advise(const struct config *config, const char *path, struct bu
     }
     tls_context_unref(x);
     buf_done(&ignored);
-    if ((config->http_https || config->api_https) && !tls_name_is_host(config->cluster_name)) {
+    if ((config->http_https || config->api_https) && !tls_name_is_valid_host(config->cluster_name)) {
         buf_printf(
             out,
             "%s: warning: cluster.name is \"%s\": with %s.https, clients written in Go, such as "
@@ -176,7 +176,7 @@ bool raftd_certs_need_restart(const struct server *s, const struct config *fresh
 static bool has_to_be_usable(const struct server *s, const struct tls_context *x)
 {
     return !s->certs || tls_context_digest(x, TLS_CERT) != tls_context_digest(s->certs, TLS_CERT) ||
-           (!tls_context_equals(x, s->certs) && !tls_context_refused_now(s->certs));
+           (!tls_context_equals(x, s->certs) && !tls_context_verify_error(s->certs));
 }
 
 int raftd_certs_reload(struct server *s, struct raftd_config_read *read, struct buf *errors,
@@ -200,7 +200,7 @@ int raftd_certs_reload(struct server *s, struct raftd_config_read *read, struct 
     return 0;
 }
 
-bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh)
+bool raftd_certs_apply(struct server *s, struct tls_context *x, const struct config *fresh)
 {
     if (!x || (s->certs && tls_context_equals(x, s->certs) &&
                fresh->tls_optional == s->config->tls_optional)) {

@@ -74,7 +74,7 @@ static void read_done(struct raftd_config_read *read)
 
 /* ---- Requests ---- */
 
-static void answer_late(struct server *s, struct command_slot *slot)
+static void answer_timeout(struct server *s, struct command_slot *slot)
 {
     struct buf why = BUF_INIT;
 
@@ -94,7 +94,7 @@ static void run_request(void *server, struct admin_call *call, struct admin_requ
 
     r->waiters = mem_grow(r->waiters, r->waiters_count, &r->waiters_capacity, sizeof *r->waiters);
     r->waiters[r->waiters_count++] =
-        (struct waiter){.token = commands_slot_open(s, answer_late, call),
+        (struct waiter){.token = commands_slot_open(s, answer_timeout, call),
                         .until = s->now + request->timeout_ms,
                         .is_check = is_check};
     r->check_is_next |= is_check;
@@ -107,9 +107,9 @@ const struct admin_command raftd_file_commands[] = {
     {0},
 };
 
-/* Answers the waiting checks or reloads that the finished read has served, and frees `said`. If
- * `code` is not 0, `said` is an error message. */
-static void answer_served(struct server *s, bool is_check, int code, struct buf *said)
+/* Answers the waiting checks or reloads that the finished read has served, and frees `answer`. If
+ * `code` is not 0, `answer` is an error message. */
+static void answer_served(struct server *s, bool is_check, int code, struct buf *answer)
 {
     const struct file_reader *r = s->file.reader;
 
@@ -121,12 +121,12 @@ static void answer_served(struct server *s, bool is_check, int code, struct buf 
             continue;
         }
         if (code) {
-            commands_reply_error(s, slot, -RD_EINVALID, buf_str(said));
+            commands_reply_error(s, slot, -RD_EINVALID, buf_str(answer));
         } else {
-            commands_reply(s, slot, said);
+            commands_reply(s, slot, answer);
         }
     }
-    buf_done(said);
+    buf_done(answer);
 }
 
 /* Ends the requests that are overdue, and forgets those that have ended. */
@@ -138,7 +138,7 @@ static void sweep_waiters(struct server *s, struct file_reader *r)
         struct command_slot *slot = commands_slot_find(s, r->waiters[i].token);
 
         if (slot && s->now >= r->waiters[i].until) {
-            answer_late(s, slot);
+            answer_timeout(s, slot);
         } else if (slot) {
             r->waiters[kept++] = r->waiters[i];
         }
@@ -164,22 +164,22 @@ static void show_read(struct server *s, struct raftd_config_read *read)
     s->file.state = is_valid ? SERVER_FILE_VALID : SERVER_FILE_INVALID;
     s->file.needs_restart.size = 0;
     if (is_valid) {
-        raftd_reload_leaves(s, &read->fresh, &s->file.needs_restart);
+        raftd_list_restart_options(s, &read->fresh, &s->file.needs_restart);
     }
 }
 
-static void take_read(struct server *s, struct file_reader *r)
+static void finish_read(struct server *s, struct file_reader *r)
 {
-    struct buf said = BUF_INIT;
+    struct buf answer = BUF_INIT;
 
     if (r->read.checks) {
-        raftd_check(s, &r->read, &said);
-        answer_served(s, true, 0, &said);
+        raftd_check(s, &r->read, &answer);
+        answer_served(s, true, 0, &answer);
     }
     if (r->read.reloads) {
-        const int code = raftd_reload(s, &r->read, &said);
+        const int code = raftd_reload(s, &r->read, &answer);
 
-        answer_served(s, false, code, &said);
+        answer_served(s, false, code, &answer);
         r->stop_at = r->reload_is_next ? r->stop_at : 0;
     }
     show_read(s, &r->read);
@@ -266,7 +266,7 @@ void raftd_file_turn(struct server *s)
         queue_reload(s, r);
     }
     if (background_job_collect(r->job, 0)) {
-        (r->cert_poll ? finish_cert_poll : take_read)(s, r);
+        (r->cert_poll ? finish_cert_poll : finish_read)(s, r);
     }
     sweep_waiters(s, r);
     r->stop_at = s->now < r->stop_at ? r->stop_at : 0;

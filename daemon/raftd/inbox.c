@@ -9,7 +9,7 @@
 enum {
     INBOX_MAX = 65536,     /* more peer messages are dropped: Raft sends them again */
     INBOX_KEEP = 4096,     /* a larger inbox is freed after the burst */
-    UNBELIEVED_MS = 60000, /* at most one log line of impossible messages in this time */
+    IMPOSSIBLE_LOG_MS = 60000, /* at most one log line of impossible messages in this time */
 };
 
 enum inbox_kind {
@@ -80,7 +80,7 @@ static int peer_check_cb(void *arg, const struct peer_hello *hello, struct peer_
     struct server *s = arg;
     int code = node_hello_check(s->node, hello, refusal);
 
-    if (code && !node_hello_is_question(hello)) {
+    if (code && !node_hello_is_join_query(hello)) {
         /* An incompatible peer refuses this node, too, but its refusal may not arrive. So this
          * node's own refusal is shown to its operator. If the peer was removed, that does not
          * concern this node. */
@@ -227,10 +227,10 @@ static void inbox_message(struct server *s, struct inbox_item *item)
         return;
     }
     if (node_message(s->node, item->from, &item->message) ||
-        (s->unbelieved_at && s->now < s->unbelieved_at + UNBELIEVED_MS)) {
+        (s->impossible_logged_at && s->now < s->impossible_logged_at + IMPOSSIBLE_LOG_MS)) {
         return;
     }
-    s->unbelieved_at = s->now;
+    s->impossible_logged_at = s->now;
     log_error("raft",
               "messages ignored: a member sends impossible terms or indexes; stop it, and if its "
               "own data has them, reset it (raftctl reset); if all other members have them, reset "
@@ -238,7 +238,7 @@ static void inbox_message(struct server *s, struct inbox_item *item)
               LOG_U64("peer", item->from), LOG_U64("term", term));
 }
 
-static void inbox_give(struct server *s, struct inbox_item *item)
+static void inbox_deliver(struct server *s, struct inbox_item *item)
 {
     struct node *n = s->node;
 
@@ -275,7 +275,7 @@ static void inbox_give(struct server *s, struct inbox_item *item)
         mem_free(item->refusal);
         break;
     case INBOX_CALLED:
-        node_called(n, item->host);
+        node_dialed_by_stranger(n, item->host);
         mem_free(item->host);
         break;
     }
@@ -284,7 +284,7 @@ static void inbox_give(struct server *s, struct inbox_item *item)
 void raftd_inbox_feed(struct server *s)
 {
     for (uint32_t i = 0; i < s->inbox_count; i++) {
-        inbox_give(s, &s->inbox[i]);
+        inbox_deliver(s, &s->inbox[i]);
     }
     inbox_trim(s, s->inbox_count);
     s->inbox_count = 0;

@@ -25,12 +25,12 @@ void raftd_close(struct server *s);
 
 /* turn.c: gives the links their first hello and the members to dial, and reports the node's initial
  * state to systemd and the log. */
-void raftd_introduce(struct server *s);
+void raftd_publish_initial_state(struct server *s);
 
 /* log_disk.c */
 /* Reports to the node that its batch is durable, if the store has finished it. Returns 0, or the
  * negative code to exit with. */
-int raftd_commit_take(struct server *s);
+int raftd_finish_commit(struct server *s);
 /* Passes the node's batch to the store for writing. Does nothing if `batch` is NULL or was already
  * submitted. */
 void raftd_batch_submit(struct server *s, const struct node_batch *batch);
@@ -94,7 +94,7 @@ extern const struct admin_command raftd_drain_commands[];
 void raftd_drain_set(struct server *s, bool is_drained);
 /* Answers the waiting `drain` and `undrain` requests, after the write of the flag's cache file has
  * ended. */
-void raftd_drain_saved(struct server *s);
+void raftd_drain_answer_saved(struct server *s);
 
 /* backup_result.c: keeps s->backup */
 extern const struct admin_command raftd_backup_result_commands[];
@@ -114,7 +114,7 @@ int raftd_access_load(const struct config *files, const struct config *config, c
                       struct buf *errors, struct raftd_access *out);
 /* Makes the [api] port use the users and certificates in `access`, and empties `access`. Returns
  * true if the users have changed. */
-bool raftd_access_take(struct server *s, struct raftd_access *access);
+bool raftd_access_apply(struct server *s, struct raftd_access *access);
 void raftd_access_done(struct raftd_access *access);
 /* Makes the [api] port use the TLS context `x`, which may be NULL. The caller keeps its
  * reference. */
@@ -157,13 +157,13 @@ void raftd_file_close(struct server *s);
  * job. */
 void raftd_reload_read(struct raftd_config_read *read);
 /* Applies the options that can change at run time. Returns 0, and appends JSON such as
- * {"changed":["node.uri"],"needs_restart":[]} to `said`. Or changes nothing, appends one line per
+ * {"changed":["node.uri"],"needs_restart":[]} to `answer`. Or changes nothing, appends one line per
  * error, and returns -RD_ECONFIG. Both results are also logged. */
-int raftd_reload(struct server *s, struct raftd_config_read *read, struct buf *said);
+int raftd_reload(struct server *s, struct raftd_config_read *read, struct buf *answer);
 extern const struct admin_command raftd_reload_commands[]; /* `log-level` */
 /* Appends the changed options that need a restart, as SECTION.KEY separated by commas. It does no
  * I/O. */
-void raftd_reload_leaves(const struct server *s, struct config *fresh, struct buf *out);
+void raftd_list_restart_options(const struct server *s, struct config *fresh, struct buf *out);
 /* Logs the warnings of config_load() and frees them. */
 void raftd_config_warn(struct buf *warnings);
 
@@ -181,8 +181,8 @@ void raftd_locks_advise(const struct config *config, const char *path, struct bu
 /* Does the parts of `check-config` that may block, and stores their results in `read->check`. Runs
  * in the background job. */
 void raftd_check_read(struct raftd_config_read *read);
-/* Finishes `check-config` on the loop thread, and appends its JSON answer to `said`. */
-void raftd_check(struct server *s, struct raftd_config_read *read, struct buf *said);
+/* Finishes `check-config` on the loop thread, and appends its JSON answer to `answer`. */
+void raftd_check(struct server *s, struct raftd_config_read *read, struct buf *answer);
 
 /* certs.c: loads the certificates of [tls]. The file names come from `files`, and the cluster name
  * and node id that the certificate must have from `names`. `*out` is NULL without [tls]. Returns 0,
@@ -210,7 +210,7 @@ int raftd_certs_reload(struct server *s, struct raftd_config_read *read, struct 
                        struct tls_context **out);
 /* Starts using the certificates `x`, and returns false if they are the same as before. Takes
  * ownership of `x`, which may be NULL. */
-bool raftd_certs_take(struct server *s, struct tls_context *x, const struct config *fresh);
+bool raftd_certs_apply(struct server *s, struct tls_context *x, const struct config *fresh);
 /* Updates the TLS status that this node reports to the other members in its hello. */
 void raftd_certs_update_hello(struct server *s);
 /* Returns when raftd_certs_update_hello() is due next, or UINT64_MAX without TLS. */
@@ -242,13 +242,13 @@ int raftd_state_load(struct server *s);
 int raftd_state_restore(struct server *s);
 /* Reports the result of a finished checkpoint to the node, if there is one. Call it within a
  * turn. */
-void raftd_checkpoint_take(struct server *s);
+void raftd_checkpoint_finish(struct server *s);
 /* Starts a checkpoint if one is due, and returns true if it did. Call it after the node's part of
  * the turn. */
 bool raftd_checkpoint_turn(struct server *s);
 /* Returns when the next checkpoint is due, or UINT64_MAX if there is nothing to write. */
 mono_ms raftd_checkpoint_due(const struct server *s);
-void raftd_checkpoint_last(struct server *s);
+void raftd_checkpoint_at_stop(struct server *s);
 /* Restores the history of keys that the last clean stop has saved. Call it before node_start(). */
 void raftd_key_history_load(struct server *s);
 /* Saves the history of keys for the next start. Call it right before store_close(). */

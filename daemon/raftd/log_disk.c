@@ -6,7 +6,7 @@
 
 /* Reports the size of the log to the node, and logs a warning when the log becomes nearly full,
  * because a leader refuses writes then. */
-static void watch_log(struct server *s)
+static void check_log_size(struct server *s)
 {
     uint64_t used = store_log_bytes(s->store);
     uint64_t limit = s->config->map_size;
@@ -82,7 +82,7 @@ void raftd_space_turn(struct server *s)
     }
 }
 
-int raftd_commit_take(struct server *s)
+int raftd_finish_commit(struct server *s)
 {
     uint64_t seq = 0;
 
@@ -95,7 +95,7 @@ int raftd_commit_take(struct server *s)
         log_error("raftd", "the log could not be written", LOG_ERR(code));
         return code;
     }
-    watch_log(s); /* a trim frees space only when it has reached LMDB */
+    check_log_size(s); /* a trim frees space only when it has reached LMDB */
     if (seq == 0) {
         return 0;
     }
@@ -108,7 +108,7 @@ int raftd_commit_take(struct server *s)
         s->stalled = false;
         log_notice("raftd", "the log disk works again",
                    LOG_U64("outstanding_ms", s->now - s->batch_since));
-        node_disk(s->node, false);
+        node_set_disk_stalled(s->node, false);
     }
     return 0;
 }
@@ -116,7 +116,7 @@ int raftd_commit_take(struct server *s)
 mono_ms raftd_stall_due(const struct server *s)
 {
     return s->batch_in_flight && !s->stalled
-               ? s->batch_since + stall_after(&s->stall, s->config->stall_timeout_ms)
+               ? s->batch_since + stall_limit_ms(&s->stall, s->config->stall_timeout_ms)
                : UINT64_MAX;
 }
 
@@ -138,7 +138,7 @@ void raftd_stall_turn(struct server *s)
     log_warning("raftd", "the log disk hangs: a commit is outstanding",
                 LOG_U64("outstanding_ms", s->now - s->batch_since),
                 LOG_U64("stall_timeout_ms", s->config->stall_timeout_ms));
-    node_disk(s->node, true);
+    node_set_disk_stalled(s->node, true);
 }
 
 void raftd_batch_submit(struct server *s, const struct node_batch *batch)

@@ -56,7 +56,7 @@ static int usage_error(void)
 }
 
 /* Flushes stdout. Returns 0, or RD_EXIT_IO if this or any earlier write to stdout has failed. */
-static int printed(void)
+static int flush_stdout(void)
 {
     return fflush(stdout) || ferror(stdout) ? RD_EXIT_IO : 0;
 }
@@ -64,7 +64,7 @@ static int printed(void)
 static int print_and_end(const char *text)
 {
     (void)fputs(text, stdout);
-    return printed();
+    return flush_stdout();
 }
 
 static int add_override(struct daemon_options *o, const char *text)
@@ -274,7 +274,7 @@ static int run(struct daemon_options *o)
     }
     if (o->dump) {
         config_dump(&config, o->source.path, stdout);
-        return printed();
+        return flush_stdout();
     }
     code = check_files(o, &config);
     if (code) {
@@ -288,10 +288,10 @@ static int run(struct daemon_options *o)
         raftd_allow_advise(&config, name, &warnings);
         raftd_locks_advise(&config, name, &warnings);
         server_address_advise(&config, name, &warnings);
-        server_groups_advise(&config, name, &warnings);
+        server_cgroups_advise(&config, name, &warnings);
         print_errors(&warnings);
         (void)printf("%s: valid\n", name);
-        return printed();
+        return flush_stdout();
     }
     o->source.node_id = config.node_id;
     return serve(&config, &o->source, &warnings);
@@ -303,11 +303,11 @@ int main(int argc, char **argv)
     struct daemon_options o = {0};
 
     stop_init();
-    if (stdfd_ensure()) {
+    if (stdfd_ensure_open()) {
         return RD_EXIT_IO; /* there is no place for an error message */
     }
     modules_exclude();
-    config_set_id_places((struct config_id_readers){store_node_id, tls_node_id, false});
+    config_set_id_readers((struct config_id_readers){store_node_id, tls_node_id, false});
     if (argc > 0) {
         argv[0] = name; /* the prefix of getopt's messages */
     }

@@ -34,15 +34,15 @@ static bool restore_copies(struct server *s, const struct buf *in)
 
 static bool restore_addresses(struct server *s, const struct buf *in)
 {
-    return address_book_decode(&s->book, in->data, in->size);
+    return address_book_decode(&s->address_book, in->data, in->size);
 }
 
 static bool restore_problems(struct server *s, const struct buf *in)
 {
     struct cursor rest = cursor_over(in->data, in->size);
 
-    past_problems_decode(&s->past, &rest);
-    problem_scan_resume(&s->problems.scan, &s->past);
+    past_problems_decode(&s->past_problems, &rest);
+    problem_scan_resume(&s->problems.scan, &s->past_problems);
     audit_log_merge(&s->audit_records, &rest, 0, NULL, NULL);
     s->cache_files[CACHE_FILE_PROBLEMS].saved = s->audit_records.edits; /* merging counts as edits */
     const bool is_intact = !rest.bad;
@@ -80,12 +80,12 @@ static void encode_copies(const struct server *s, struct buf *out)
 
 static void encode_addresses(const struct server *s, struct buf *out)
 {
-    address_book_encode(&s->book, out);
+    address_book_encode(&s->address_book, out);
 }
 
 static void encode_problems(const struct server *s, struct buf *out)
 {
-    past_problems_encode(&s->past, out);
+    past_problems_encode(&s->past_problems, out);
     audit_log_encode(&s->audit_records, 0, out);
     past_problems_encode(&s->failures, out);
 }
@@ -134,9 +134,9 @@ static uint64_t edits_of(const struct server *s, enum cache_file_kind m)
                                    [CACHE_FILE_NAMES] = node_names_edits(s->node),
                                    [CACHE_FILE_DRAINED] = s->drain_requests,
                                    [CACHE_FILE_COPIES] = node_copies_edits(s->node),
-                                   [CACHE_FILE_ADDRESSES] = s->book.edits,
+                                   [CACHE_FILE_ADDRESSES] = s->address_book.edits,
                                    [CACHE_FILE_PROBLEMS] =
-                                       s->past.edits + s->audit_records.edits + s->failures.edits,
+                                       s->past_problems.edits + s->audit_records.edits + s->failures.edits,
                                    [CACHE_FILE_BACKUP] = s->backup.edits};
 
     return edits[m];
@@ -184,7 +184,7 @@ void raftd_cache_files_turn(struct server *s)
 
         if (cache_file->is_awaited && !is_unsaved(s, m) && (is_ready || !cache_file->file)) {
             cache_file->is_awaited = false;
-            raftd_drain_saved(s);
+            raftd_drain_answer_saved(s);
         }
         if (is_unsaved(s, m) && s->now >= cache_file->save_at) {
             cache_file->save_at = s->now + kinds[m].pause_ms;
@@ -208,17 +208,17 @@ mono_ms raftd_cache_files_due(const struct server *s)
 
 void raftd_cache_files_close(struct server *s)
 {
-    if (s->ran) {
+    if (s->has_started) {
         leader_history_stop(&s->leaders, mono_wall_ms());
-        past_problems_stop(&s->past);
+        past_problems_stop(&s->past_problems);
     }
     /* The history of locks is also saved without an edit, because the revision in the file shows
      * the next process that it has missed nothing. */
-    if (s->ran && node_lock_history(s->node)->count > 0) {
+    if (s->has_started && node_lock_history(s->node)->count > 0) {
         s->cache_files[CACHE_FILE_LOCKS].saved = UINT64_MAX;
     }
     for (enum cache_file_kind m = 0; m < CACHE_FILE_KINDS; m++) {
-        if (s->ran && is_unsaved(s, m) && store_cache_file_wait(s->cache_files[m].file)) {
+        if (s->has_started && is_unsaved(s, m) && store_cache_file_wait(s->cache_files[m].file)) {
             save(s, m);
         }
         if (s->cache_files[m].file) {

@@ -12,14 +12,14 @@ struct config_reload {
     bool certs_changed; /* the content of the files in [tls] changed */
     bool file_changed[TLS_FILES];
     bool users_changed; /* the content of [api] users */
-    bool tls_waits;     /* raftd_certs_need_restart() */
+    bool tls_needs_restart;     /* raftd_certs_need_restart() */
 };
 
 struct changes { /* the options that differ, as SECTION.KEY */
     const struct config_reload *reload;
     struct jw *json;  /* may be NULL */
     bool reloadable;  /* list the reloadable ones, or the others */
-    struct buf words; /* the same list for the log */
+    struct buf text; /* the same list for the log */
 };
 
 static void put_key(struct changes *c, const char *section, const char *key)
@@ -30,7 +30,7 @@ static void put_key(struct changes *c, const char *section, const char *key)
     if (c->json) {
         jw_str(c->json, NULL, buf_str(&name));
     }
-    buf_printf(&c->words, "%s%s", c->words.size ? "," : "", buf_str(&name));
+    buf_printf(&c->text, "%s%s", c->text.size ? "," : "", buf_str(&name));
     buf_done(&name);
 }
 
@@ -39,7 +39,7 @@ static void change_cb(void *arg, const struct config_option_info *info)
     struct changes *c = arg;
     bool is_tls = strcmp(info->section, "tls") == 0;
 
-    if ((info->reloadable && !(is_tls && c->reload->tls_waits)) == c->reloadable) {
+    if ((info->reloadable && !(is_tls && c->reload->tls_needs_restart)) == c->reloadable) {
         put_key(c, info->section, info->key);
     }
 }
@@ -69,9 +69,9 @@ static void put_files(const struct config_reload *r, struct changes *taken)
 
 /* Appends the JSON answer of a reload, and logs which changes were applied and which need a
  * restart. It compares all options of the table, so none can be forgotten. */
-static void report_changes(const struct config_reload *r, struct buf *said)
+static void report_changes(const struct config_reload *r, struct buf *answer)
 {
-    struct jw json = jw_begin(said);
+    struct jw json = jw_begin(answer);
     struct changes taken = {.reload = r, .json = &json, .reloadable = true};
     struct changes left = {.reload = r, .json = &json, .reloadable = false};
 
@@ -85,32 +85,32 @@ static void report_changes(const struct config_reload *r, struct buf *said)
     jw_array_end(&json);
     jw_object_end(&json);
     log_notice("raftd", "reloaded",
-               LOG_STR("changed", taken.words.size ? buf_str(&taken.words) : "nothing"),
+               LOG_STR("changed", taken.text.size ? buf_str(&taken.text) : "nothing"),
                LOG_STR("tls", r->certs_changed ? "changed" : "unchanged"));
-    if (left.words.size) {
+    if (left.text.size) {
         log_warning("raftd", "some changes in the file need a restart",
-                    LOG_STR("keys", buf_str(&left.words)));
+                    LOG_STR("keys", buf_str(&left.text)));
     }
-    buf_done(&taken.words);
-    buf_done(&left.words);
+    buf_done(&taken.text);
+    buf_done(&left.text);
 }
 
-void raftd_reload_leaves(const struct server *s, struct config *fresh, struct buf *out)
+void raftd_list_restart_options(const struct server *s, struct config *fresh, struct buf *out)
 {
-    const struct config_reload r = {.tls_waits = raftd_certs_need_restart(s, fresh)};
-    struct changes left = {.reload = &r, .words = *out};
+    const struct config_reload r = {.tls_needs_restart = raftd_certs_need_restart(s, fresh)};
+    struct changes left = {.reload = &r, .text = *out};
 
     raftd_own_name_keep(s, fresh);
-    if (!s->config->cluster_name[0] && fresh->tls_cert[0] && !r.tls_waits) {
-        fresh->cluster_name[0] = 0; /* raftd_certs_take() applies it */
+    if (!s->config->cluster_name[0] && fresh->tls_cert[0] && !r.tls_needs_restart) {
+        fresh->cluster_name[0] = 0; /* raftd_certs_apply() applies it */
     }
     config_each_change(s->config, fresh, change_cb, &left);
-    *out = left.words;
+    *out = left.text;
 }
 
 /* Puts the reloadable options in force, and passes them to the modules that keep a copy. With
  * `tls_waits`, the options of [tls] stay unchanged. */
-static void take(struct server *s, struct config *fresh, bool tls_waits)
+static void apply_options(struct server *s, struct config *fresh, bool tls_waits)
 {
     if (tls_waits) {
         fresh->tls_optional = s->config->tls_optional;
@@ -125,16 +125,16 @@ static void take(struct server *s, struct config *fresh, bool tls_waits)
     node_set_replace_after(s->node, s->config->replace_voter_after_ms);
     node_set_site(s->node, s->config->site);
     node_set_priority(s->node, (uint32_t)s->config->priority);
-    server_groups_take(s);
+    server_cgroups_apply(s);
     log_set_level(fresh->log_level);
     node_set_stall_timeout(s->node, (uint32_t)fresh->stall_timeout_ms);
 }
 
 static void reload(struct server *s, struct config *fresh, struct tls_context *certs,
-                   struct raftd_access *access, struct buf *said)
+                   struct raftd_access *access, struct buf *answer)
 {
     struct config_reload r = {
-        .old = s->config, .fresh = fresh, .tls_waits = raftd_certs_need_restart(s, fresh)};
+        .old = s->config, .fresh = fresh, .tls_needs_restart = raftd_certs_need_restart(s, fresh)};
 
     for (enum tls_file file = TLS_CERT; certs && file <= TLS_CA; file++) {
         r.file_changed[file] =
@@ -142,10 +142,10 @@ static void reload(struct server *s, struct config *fresh, struct tls_context *c
     }
     r.file_changed[TLS_CLIENT_CA] = tls_context_digest(access->tls, TLS_CLIENT_CA) !=
                                     tls_context_digest(s->api_certs, TLS_CLIENT_CA);
-    r.certs_changed = raftd_certs_take(s, certs, fresh);
-    r.users_changed = raftd_access_take(s, access);
-    report_changes(&r, said);
-    take(s, fresh, r.tls_waits);
+    r.certs_changed = raftd_certs_apply(s, certs, fresh);
+    r.users_changed = raftd_access_apply(s, access);
+    report_changes(&r, answer);
+    apply_options(s, fresh, r.tls_needs_restart);
     raftd_certs_update_hello(s);
     server_peer_port_review(s);
 }
@@ -175,41 +175,41 @@ void raftd_reload_read(struct raftd_config_read *read)
 }
 
 /* Decides whether the reload can be applied. Returns 0 with the new certificates in `*certs`, or
- * -RD_ECONFIG with the errors in `said`. */
-static int validate_reload(struct server *s, struct raftd_config_read *read, struct buf *said,
+ * -RD_ECONFIG with the errors in `answer`. */
+static int validate_reload(struct server *s, struct raftd_config_read *read, struct buf *answer,
                  struct tls_context **certs)
 {
     const bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
 
     if (read->code) {
-        return buf_fail(said, -RD_ECONFIG, "%s", buf_str(&read->errors));
+        return buf_fail(answer, -RD_ECONFIG, "%s", buf_str(&read->errors));
     }
-    if ((is_outside && config_member_differs(&read->fresh, said)) ||
-        raftd_certs_reload(s, read, said, certs)) {
+    if ((is_outside && config_member_differs(&read->fresh, answer)) ||
+        raftd_certs_reload(s, read, answer, certs)) {
         return -RD_ECONFIG;
     }
     return read->reload.access_errors.size
-               ? buf_fail(said, -RD_ECONFIG, "%s", buf_str(&read->reload.access_errors))
+               ? buf_fail(answer, -RD_ECONFIG, "%s", buf_str(&read->reload.access_errors))
                : 0;
 }
 
-int raftd_reload(struct server *s, struct raftd_config_read *read, struct buf *said)
+int raftd_reload(struct server *s, struct raftd_config_read *read, struct buf *answer)
 {
     struct tls_context *certs = NULL;
 
     raftd_config_warn(&read->warnings);
-    const int code = validate_reload(s, read, said, &certs);
+    const int code = validate_reload(s, read, answer, &certs);
     if (code) {
         tls_context_unref(certs);
-        said->size -= said->size > 0 && said->data[said->size - 1] == '\n';
+        answer->size -= answer->size > 0 && answer->data[answer->size - 1] == '\n';
         log_error("raftd", "reload refused, the configuration in force stays",
-                  LOG_STR("why", buf_str(said)));
+                  LOG_STR("why", buf_str(answer)));
         return code;
     }
     struct config *fresh = mem_alloc(sizeof *fresh);
     *fresh = read->fresh; /* `status` needs the values of the file */
     raftd_own_name_keep(s, fresh);
-    reload(s, fresh, certs, &read->reload.access, said);
+    reload(s, fresh, certs, &read->reload.access, answer);
     mem_free(fresh);
     return 0;
 }

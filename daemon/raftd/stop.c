@@ -21,7 +21,7 @@ static void end_now(int number)
 {
     sigset_t mask;
 
-    last_words_say("second signal: exiting at once");
+    last_words_print("second signal: exiting at once");
     (void)signal(number, SIG_DFL);
     (void)sigemptyset(&mask);
     (void)sigaddset(&mask, number);
@@ -46,7 +46,7 @@ bool stop_reload_asked(void)
     return reload_asked;
 }
 
-static void reload_take(int number)
+static void record_reload_signal(int number)
 {
     (void)number;
     reload_asked = 1;
@@ -55,7 +55,7 @@ static void reload_take(int number)
 void stop_init(void)
 {
     struct sigaction action = {.sa_handler = stop_take_signal, .sa_flags = SA_RESTART};
-    struct sigaction reload = {.sa_handler = reload_take, .sa_flags = SA_RESTART};
+    struct sigaction reload = {.sa_handler = record_reload_signal, .sa_flags = SA_RESTART};
 
     first = 0;
     (void)sigemptyset(&action.sa_mask);

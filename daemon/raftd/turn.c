@@ -33,7 +33,7 @@ static void update_hello(struct server *s)
     net_set_hello(s->net, &hello);
 }
 
-void raftd_introduce(struct server *s)
+void raftd_publish_initial_state(struct server *s)
 {
     raftd_certs_update_hello(s);
     update_hello(s);
@@ -191,13 +191,13 @@ static int take_output(struct server *s, const struct node_out *out)
     /* before answers to clients, because other members wait for these messages */
     net_flush(s->net);
     commands_answer(s, out->answers, out->answers_count);
-    commands_status_forget(s); /* the status is rendered once for all of these answers */
+    commands_status_invalidate(s); /* the status is rendered once for all of these answers */
     show_log_lines_turn(s, out);
     if (out->swap.index) {
         commands_audit_swap(s, &out->swap);
     }
     server_files_check_refusal(s, out);
-    node_witness(s->node, &s->leaders);
+    node_update_leader_history(s->node, &s->leaders);
     if (out->hello_changed) {
         update_hello(s);
     }
@@ -225,26 +225,26 @@ static int turn(struct server *s)
     drain_if_wanted(s);
     server_files_turn(s);
     /* Before new messages, because it releases the messages that waited for the disk. */
-    int code = raftd_commit_take(s);
+    int code = raftd_finish_commit(s);
     if (code) {
         return code;
     }
-    raftd_checkpoint_take(s);
+    raftd_checkpoint_finish(s);
     server_snapshots_turn(s);
     raftd_space_turn(s);
     raftd_inbox_feed(s);
     calls_begin(&s->calls, s->now);
-    admin_take(s->admin); /* requests of clients, an equal share from each connection */
+    admin_take_requests(s->admin); /* requests of clients, an equal share from each connection */
     raftd_file_turn(s);   /* begins the read that these requests need */
     raftd_allow_turn(s);
-    api_take(s->api);
-    owners_take(s->owners);
+    api_take_requests(s->api);
+    owners_turn(s->owners);
     dns_turn(s->dns);
-    shared_read_ask(&s->shared_read);
+    shared_read_start(&s->shared_read);
     calls_ask(&s->calls);
     node_set_drained(s->node, s->calls.is_drained);
     node_set_grace(s->node, holders_grace(&s->holders, s->now));
-    /* after raftd_commit_take(), because the commit may have ended just now */
+    /* after raftd_finish_commit(), because the commit may have ended just now */
     raftd_stall_turn(s);
     code = take_output(s, node_end(s->node)); /* step 4 */
     node_out_clear(s->node);

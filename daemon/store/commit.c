@@ -56,7 +56,7 @@ static void commit_direct(struct store_committer *r)
         return;
     }
     r->next.number++;
-    r->way = STORE_DIRECT;
+    r->route = STORE_DIRECT;
     commit_tail(r, (struct store_commit){.batch = r->batch, .presence = &r->presence});
 }
 
@@ -69,7 +69,7 @@ static void commit_if_due(struct store_committer *r)
     if (r->is_committing || r->failure) {
         return;
     }
-    if (r->way == STORE_DIRECT_WAITS) {
+    if (r->route == STORE_DIRECT_WAITS) {
         commit_direct(r);
     } else if (r->due == 0 || r->gathering.tail.bytes >= STORE_TAIL_BYTES ||
                r->gathering.pages > r->next.pages / 2) {
@@ -108,7 +108,7 @@ static bool needs_its_base(const struct store_committer *r, const struct store_b
 
 /* Updates the tracked term, vote and log bounds for a batch. Aborts the process if the batch would
  * violate a Raft guarantee, because such a batch must never reach the disk. */
-static void advance(struct store_committer *r, const struct store_batch *batch)
+static void advance_shape(struct store_committer *r, const struct store_batch *batch)
 {
     const char *broken_promise = store_shape_advance(&r->shape, batch);
 
@@ -125,25 +125,25 @@ void store_committer_submit(struct store_committer *r, const struct store_batch 
     bool is_direct = needs_its_base(r, batch);
 
     rd_assert(batch->seq != 0);
-    rd_assert(r->way == STORE_NO_BATCH);
-    advance(r, batch);
-    store_writer_need(&r->writer, batch, &need);
+    rd_assert(r->route == STORE_NO_BATCH);
+    advance_shape(r, batch);
+    store_writer_add_need(&r->writer, batch, &need);
     r->batch = *batch;
     r->pages = store_ring_pages(batch);
     r->need = need.bytes + need.pages_bytes;
     if (is_direct || !fits_journal(r) || !fits_lmdb(r)) {
-        r->way = STORE_DIRECT_WAITS;
+        r->route = STORE_DIRECT_WAITS;
         commit_if_due(r);
     } else {
-        r->way = STORE_BY_JOURNAL;
+        r->route = STORE_BY_JOURNAL;
         store_worker_submit(&r->syncer, &r->batch);
     }
 }
 
-static void complete(struct store_committer *r, uint64_t took_us, struct store_result *out)
+static void complete_batch(struct store_committer *r, uint64_t took_us, struct store_result *out)
 {
     *out = (struct store_result){r->batch.seq, took_us};
-    r->way = STORE_NO_BATCH;
+    r->route = STORE_NO_BATCH;
 }
 
 static void take_synced(struct store_committer *r, struct store_result *out)
@@ -163,7 +163,7 @@ static void take_synced(struct store_committer *r, struct store_result *out)
     r->gathering.need += r->need;
     r->next.held = r->next.number++;
     r->next.page = (r->next.page + (uint32_t)r->pages) % r->next.pages;
-    complete(r, took_us, out);
+    complete_batch(r, took_us, out);
 }
 
 /* Collects the result of an LMDB commit, if there is one. Only now can the journal pages of the
@@ -181,8 +181,8 @@ static void take_committed(struct store_committer *r, struct store_result *out)
     }
     store_tail_done(&r->writing.tail);
     r->writing = (struct store_backlog){0};
-    if (r->way == STORE_DIRECT) {
-        complete(r, took_us, out);
+    if (r->route == STORE_DIRECT) {
+        complete_batch(r, took_us, out);
     }
 }
 
@@ -197,16 +197,16 @@ int store_committer_take(struct store_committer *r, struct store_result *out)
 
 /* ---- Reading ---- */
 
-raft_index store_committer_first(const struct store_committer *r)
+raft_index store_committer_first_in_tail(const struct store_committer *r)
 {
     raft_index first = r->writing.tail.first ? r->writing.tail.first : UINT64_MAX;
 
-    return store_tail_decides(&r->gathering.tail, first) ? r->gathering.tail.first : first;
+    return store_tail_supersedes(&r->gathering.tail, first) ? r->gathering.tail.first : first;
 }
 
 const struct raft_entry *store_committer_entry(const struct store_committer *r, raft_index index)
 {
-    bool is_newest = store_tail_decides(&r->gathering.tail, index);
+    bool is_newest = store_tail_supersedes(&r->gathering.tail, index);
 
     return store_tail_entry(is_newest ? &r->gathering.tail : &r->writing.tail, index);
 }
@@ -261,8 +261,8 @@ int store_committer_init(struct store_committer *r, const struct store_files *fi
 
 int store_committer_write_now(struct store_committer *r, const struct store_batch *batch)
 {
-    advance(r, batch);
-    return store_writer_now(&r->writer, &(struct store_commit){.batch = *batch});
+    advance_shape(r, batch);
+    return store_writer_write_now(&r->writer, &(struct store_commit){.batch = *batch});
 }
 
 int store_committer_open_journal(struct store_committer *r, const struct store_dir *dir)
@@ -277,7 +277,7 @@ int store_committer_open_journal(struct store_committer *r, const struct store_d
     commit.identity.format = STORE_FORMAT_JOURNAL;
     commit.position.number += STORE_RING_GAP;
     commit.position.held = 0;
-    code = store_writer_now(&r->writer, &commit);
+    code = store_writer_write_now(&r->writer, &commit);
     if (code == 0) {
         r->identity = commit.identity;
         r->next = commit.position;
@@ -294,7 +294,7 @@ int store_committer_start(struct store_committer *r)
 
 /* Waits for the threads at shutdown, and submits the last tail to LMDB. A batch that waits for
  * space is dropped. If a tail cannot be written, the next start replays the journal. */
-static void finish(struct store_committer *r)
+static void flush_at_shutdown(struct store_committer *r)
 {
     struct store_result ignored;
 
@@ -312,7 +312,7 @@ static void finish(struct store_committer *r)
 void store_committer_done(struct store_committer *r)
 {
     if (r->writer.worker.started) {
-        finish(r);
+        flush_at_shutdown(r);
     }
     store_worker_done(&r->syncer);
     store_worker_done(&r->writer.worker);

@@ -43,7 +43,7 @@ struct store_committer {
     mono_ms due;
     int failure; /* the error code of a failed commit, or 0 */
 
-    enum store_batch_route way;
+    enum store_batch_route route;
     struct store_batch batch;
     uint64_t pages, need;           /* journal pages and LMDB bytes that the batch needs */
     struct store_presence presence; /* belongs to the thread that writes the batch in flight */
@@ -74,7 +74,7 @@ int store_committer_take(struct store_committer *r, struct store_result *out);
 
 /* Returns the first log index at which the tails supersede LMDB's entries, or UINT64_MAX if they
  * supersede none. */
-raft_index store_committer_first(const struct store_committer *r);
+raft_index store_committer_first_in_tail(const struct store_committer *r);
 const struct raft_entry *store_committer_entry(const struct store_committer *r,
                                                /* NULL if no tail has the entry */
                                                raft_index index);

@@ -286,7 +286,7 @@ static int lock_if_there(struct store_dir *dir)
 
 /* Finishes opening a directory: moves `dir` to `out` if `code` is 0, and closes it otherwise.
  * Returns `code`. */
-static int opened(struct store_dir *dir, int code, struct store_dir *out)
+static int finish_open(struct store_dir *dir, int code, struct store_dir *out)
 {
     if (code != 0) {
         store_dir_close(dir);
@@ -306,7 +306,7 @@ int store_dir_open_read_only(const char *path, struct store_dir *out)
     if (code == 0) {
         code = refuse_unfinished(&dir);
     }
-    return opened(&dir, code, out);
+    return finish_open(&dir, code, out);
 }
 
 int store_dir_check(const struct store_dir *dir)
@@ -330,7 +330,7 @@ int store_dir_open_unfinished(const char *path, struct store_dir *out)
     if (code == 0) {
         code = take_lock(&dir);
     }
-    return opened(&dir, code, out);
+    return finish_open(&dir, code, out);
 }
 
 int store_dir_open(const char *path, struct store_dir *out)
@@ -338,7 +338,7 @@ int store_dir_open(const char *path, struct store_dir *out)
     struct store_dir dir;
     int code = store_dir_open_unfinished(path, &dir);
 
-    return code ? code : opened(&dir, refuse_unfinished(&dir), out);
+    return code ? code : finish_open(&dir, refuse_unfinished(&dir), out);
 }
 
 void store_dir_close(struct store_dir *dir)

@@ -30,7 +30,7 @@ static int free_some(const struct store_env *env, MDB_txn *parent)
     MDB_txn *nested;
     const int rc = mdb_txn_begin(env->mdb, parent, 0, &nested);
 
-    return rc ? rc : store_env_end(&nested, change_pages(env, nested));
+    return rc ? rc : store_env_end_txn(&nested, change_pages(env, nested));
 }
 
 void store_dirty_pages_free(const struct store_env *env, uint64_t bytes)

@@ -56,7 +56,7 @@ int store_env_begin_write(MDB_env *mdb, MDB_txn **txn)
     return rc ? rc : mdb_txn_begin(mdb, NULL, 0, txn);
 }
 
-int store_env_end(MDB_txn **txn, int rc)
+int store_env_end_txn(MDB_txn **txn, int rc)
 {
     MDB_txn *taken = *txn;
 
@@ -75,7 +75,7 @@ int store_env_open_database(MDB_env *mdb, const char *name, unsigned flags, MDB_
     MDB_txn *txn;
     int rc = mdb_txn_begin(mdb, NULL, flags & MDB_CREATE ? 0 : MDB_RDONLY, &txn);
 
-    return rc ? rc : store_env_end(&txn, mdb_dbi_open(txn, name, flags, out));
+    return rc ? rc : store_env_end_txn(&txn, mdb_dbi_open(txn, name, flags, out));
 }
 
 /* Rewrites lock.mdb with its own content, so that the file has disk blocks. LMDB writes it through
@@ -199,14 +199,14 @@ int store_env_open(const char *dir, const char *name, uint64_t map_size, struct 
     return open_env(dir, name, map_size, 0, true, out);
 }
 
-int store_env_inspect(const char *dir, const char *name, struct store_env *out)
+int store_env_open_read_only(const char *dir, const char *name, struct store_env *out)
 {
     uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE); /* LMDB raises it to the size of the file */
 
     return open_env(dir, name, page, MDB_RDONLY | MDB_NOLOCK, true, out);
 }
 
-int store_env_glance(const char *dir, const char *name, struct store_env *out)
+int store_env_open_unverified(const char *dir, const char *name, struct store_env *out)
 {
     return open_env(dir, name, (uint64_t)sysconf(_SC_PAGESIZE), MDB_RDONLY | MDB_NOLOCK, false,
                     out);
@@ -254,7 +254,7 @@ int store_env_put(const struct store_env *env, MDB_txn *txn, const char *name, c
     return rc;
 }
 
-uint64_t store_env_used(const struct store_env *env, MDB_dbi dbi)
+uint64_t store_env_used_bytes(const struct store_env *env, MDB_dbi dbi)
 {
     MDB_txn *txn;
     uint64_t bytes = 0;

@@ -26,10 +26,10 @@ int store_env_check_library(void);
 int store_env_open(const char *dir, const char *name, uint64_t map_size, struct store_env *out);
 /* Verifies and opens an environment read-only, and creates or changes nothing. The caller makes
  * sure that no other process uses it. */
-int store_env_inspect(const char *dir, const char *name, struct store_env *out);
+int store_env_open_read_only(const char *dir, const char *name, struct store_env *out);
 /* Opens an environment read-only without verifying its pages, even while another process writes to
  * it. A later read may therefore crash the process. */
-int store_env_glance(const char *dir, const char *name, struct store_env *out);
+int store_env_open_unverified(const char *dir, const char *name, struct store_env *out);
 void store_env_close(struct store_env *env); /* close all transactions first */
 
 static inline int store_env_fd(const struct store_env *env) /* of its data.mdb; borrowed */
@@ -45,7 +45,7 @@ static inline int store_env_fd(const struct store_env *env) /* of its data.mdb; 
 int store_env_begin_write(MDB_env *mdb, MDB_txn **txn);
 /* Commits the transaction if `rc` is 0, and aborts it otherwise. Returns LMDB's code. Sets *txn to
  * NULL, because LMDB frees the transaction even if the commit fails. */
-int store_env_end(MDB_txn **txn, int rc);
+int store_env_end_txn(MDB_txn **txn, int rc);
 /* Opens the database `name`, or the unnamed one if `name` is NULL. With MDB_CREATE in `flags` it
  * uses a write transaction. Returns LMDB's code. */
 int store_env_open_database(MDB_env *mdb, const char *name, unsigned flags, MDB_dbi *out);
@@ -59,6 +59,6 @@ int store_env_put(const struct store_env *env, MDB_txn *txn, const char *name, c
 /* Returns the bytes in the pages of a database, or 0 if LMDB reports an error. */
 uint64_t store_env_bytes(MDB_txn *txn, MDB_dbi dbi);
 /* Returns the bytes in the pages of `dbi` and of the named records, as of the last commit. */
-uint64_t store_env_used(const struct store_env *env, MDB_dbi dbi);
+uint64_t store_env_used_bytes(const struct store_env *env, MDB_dbi dbi);
 
 #endif

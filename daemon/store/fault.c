@@ -17,7 +17,7 @@
 
 static bool is_offline;
 
-void store_fault_offline(void)
+void store_fault_set_offline(void)
 {
     is_offline = true;
 }
@@ -165,9 +165,9 @@ static bool is_readable(const void *address)
     return access(address, F_OK) == 0 || errno != EFAULT;
 }
 
-[[noreturn]] static void end_with(const char *words, int status)
+[[noreturn]] static void exit_with_message(const char *words, int status)
 {
-    last_words_say(words);
+    last_words_print(words);
     _exit(status);
 }
 
@@ -178,18 +178,18 @@ static void on_sigbus(int number, siginfo_t *info, void *context)
     (void)context;
     if (info->si_code == BUS_ADRERR || info->si_code == BUS_OBJERR) {
         if (!is_readable(info->si_addr)) {
-            end_with(guard.unreadable, RD_EXIT_IO);
+            exit_with_message(guard.unreadable, RD_EXIT_IO);
         }
         if (store_free_bytes(guard.dir) < FULL_BELOW_BYTES) {
-            end_with(guard.full, RD_EXIT_DISK_FULL);
+            exit_with_message(guard.full, RD_EXIT_DISK_FULL);
         }
-        end_with(guard.unwritable, RD_EXIT_IO);
+        exit_with_message(guard.unwritable, RD_EXIT_IO);
     }
     (void)signal(number, SIG_DFL); /* sent by a process, or a bug: let it end this process */
     (void)raise(number);
 }
 
-void store_fault_guard(const char *data_dir)
+void store_fault_catch_sigbus(const char *data_dir)
 {
     struct sigaction action = {.sa_sigaction = on_sigbus, .sa_flags = SA_SIGINFO};
 
@@ -215,7 +215,7 @@ void store_fault_guard(const char *data_dir)
     log_exit(err_exit_daemon(store_fault_report_running(what, path, rc)));
 }
 
-int store_fault_of_commit(const char *what, const char *path, int rc)
+int store_fault_check_commit(const char *what, const char *path, int rc)
 {
     int code = rc ? store_fault_report_running(what, path, rc) : 0;
 

@@ -27,7 +27,7 @@ int store_fault_report_running(const char *what, const char *path, int rc);
 
 /* Declares that this process is a raftctl command and not raftd. From now on, the advice in log
  * lines is for a command, and missing permission is -RD_EPERMISSION. */
-void store_fault_offline(void);
+void store_fault_set_offline(void);
 
 /* Logs the error as store_fault_report_running() does, and exits with the matching status. So
  * nothing that depended on the failed operation is sent, and nothing is retried. */
@@ -36,12 +36,12 @@ void store_fault_offline(void);
 /* Handles the result `rc` of a commit. Returns 0, or -RD_EMAP_FULL because a full map is known to
  * have changed nothing. Any other error ends the process: the disk's content is then unknown, and
  * the next sync would report success for pages that the kernel dropped. */
-int store_fault_of_commit(const char *what, const char *path, int rc);
+int store_fault_check_commit(const char *what, const char *path, int rc);
 
 /* Installs a SIGBUS handler, so that a mapped page that cannot be read (truncated file, bad sector)
  * or written ends the process with one line that names `data_dir` (of the last call). The exit
  * status is 81, or 80 for a write to a full file system. Call it on the loop thread before the
  * files are mapped. */
-void store_fault_guard(const char *data_dir);
+void store_fault_catch_sigbus(const char *data_dir);
 
 #endif

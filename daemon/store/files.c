@@ -26,7 +26,7 @@ static int refuse_data(const struct store_env *env, const char *what, const char
     return -RD_ECORRUPT;
 }
 
-static int refuse_half(const struct store_files *f, const char *what)
+static int refuse_incomplete_store(const struct store_files *f, const char *what)
 {
     log_error("store", what, LOG_STR("path", f->dir.path), LOG_STR("do", ADVICE_MIXED));
     return -RD_ECORRUPT;
@@ -36,12 +36,12 @@ static int refuse_half(const struct store_files *f, const char *what)
 
 /* Reads the version of raftd that last used the store, or "" if the record is unreadable. That is
  * no error, because the version is only shown to people. */
-static void read_used(const struct store_env *env, MDB_txn *txn, char out[STORE_VERSION_SIZE])
+static void read_last_version(const struct store_env *env, MDB_txn *txn, char out[STORE_VERSION_SIZE])
 {
     MDB_val value;
 
     if (store_env_get(env, txn, STORE_NAME_USED, &value) != 0 ||
-        store_record_get_used(value.mv_data, value.mv_size, out)) {
+        store_record_get_version(value.mv_data, value.mv_size, out)) {
         out[0] = 0;
     }
 }
@@ -52,7 +52,7 @@ static int refuse_format(const struct store_env *env, MDB_txn *txn, uint32_t for
 {
     char used_by[STORE_VERSION_SIZE];
 
-    read_used(env, txn, used_by);
+    read_last_version(env, txn, used_by);
     log_error("store", "the data directory has a format that this raftd does not read",
               LOG_STR("path", env->path), LOG_U64("format", format),
               LOG_U64("reads_from", STORE_FORMAT_MIN), LOG_U64("reads_to", STORE_FORMAT),
@@ -84,7 +84,7 @@ static int read_identity(const struct store_env *env, MDB_txn *txn, bool *found,
     }
     if (rc == 0) {
         uint32_t format = store_record_format(value.mv_data, value.mv_size);
-        if (format != 0 && !store_record_reads(format)) {
+        if (format != 0 && !store_record_is_known_format(format)) {
             return refuse_format(env, txn, format);
         }
         why = store_record_get_identity(value.mv_data, value.mv_size, out);
@@ -101,7 +101,7 @@ static int read_identity(const struct store_env *env, MDB_txn *txn, bool *found,
 
 /* Reads the saved term and vote. A missing record counts as damage, because it is always written
  * together with the identity. */
-static int read_hard(const struct store_env *env, MDB_txn *txn, struct store_hard_state *out)
+static int read_hard_state(const struct store_env *env, MDB_txn *txn, struct store_hard_state *out)
 {
     MDB_val value;
     const char *why = "the record is missing";
@@ -236,7 +236,7 @@ static int make_fresh(struct store_files *f, MDB_txn *txn, raft_id id, struct st
 {
     /* state/ gets its identity after log/. If state/ exists, log/ had an identity before. */
     if (store_dir_has_env(&f->dir, STORE_ENV_STATE)) {
-        return refuse_half(f, "log/ is empty but state/ is there: the log was lost");
+        return refuse_incomplete_store(f, "log/ is empty but state/ is there: the log was lost");
     }
     *c = (struct store_contents){.fresh = true, .identity = new_identity(id)};
     return put_fresh(f, txn, c);
@@ -244,12 +244,12 @@ static int make_fresh(struct store_files *f, MDB_txn *txn, raft_id id, struct st
 
 /* Reads everything in log/ besides the identity: term and vote, last version, start counter, log
  * bounds and journal. */
-static int read_rest(struct store_files *f, MDB_txn *txn, struct store_contents *c)
+static int read_log_records(struct store_files *f, MDB_txn *txn, struct store_contents *c)
 {
-    int code = read_hard(&f->log, txn, &c->hard);
+    int code = read_hard_state(&f->log, txn, &c->hard);
 
     if (code == 0) {
-        read_used(&f->log, txn, c->used_by);
+        read_last_version(&f->log, txn, c->used_by);
         code = read_boot(&f->log, txn, &c->incarnation);
     }
     if (code == 0) {
@@ -288,7 +288,7 @@ static int read_contents(struct store_files *f, MDB_txn *txn, const struct store
     if (!found) {
         return make_fresh(f, txn, config->id, c);
     }
-    code = read_rest(f, txn, c);
+    code = read_log_records(f, txn, c);
     if (code == 0 && c->identity.id != config->id && has_raft_data(c)) {
         code = refuse_id(f, config, c);
     }
@@ -335,10 +335,10 @@ static int open_log(struct store_files *f, const struct store_config *config,
 {
     /* Check this first: LMDB would create an empty file in place of the lost one. */
     if (!store_dir_has_env(&f->dir, STORE_ENV_LOG) && store_dir_has_env(&f->dir, STORE_ENV_STATE)) {
-        return refuse_half(f, "state/ is there but log/ is not: the log was lost");
+        return refuse_incomplete_store(f, "state/ is there but log/ is not: the log was lost");
     }
     if (!store_dir_has_data(&f->dir, STORE_ENV_LOG) && store_journal_exists(&f->dir)) {
-        return refuse_half(f, "log/ has a journal but no data: the log was lost");
+        return refuse_incomplete_store(f, "log/ has a journal but no data: the log was lost");
     }
     return open_part(f, STORE_ENV_LOG, &f->log, config, c, read_contents);
 }
@@ -347,11 +347,11 @@ static int open_log(struct store_files *f, const struct store_config *config,
 
 /* Checks that state/ and log/ belong to the same store, and sets the directory's format to the
  * newer of their two formats. */
-static int join_identity(struct store_files *f, const struct store_identity *state,
+static int check_same_store(struct store_files *f, const struct store_identity *state,
                          struct store_contents *c)
 {
     if (!store_record_same_identity(state, &c->identity)) {
-        return refuse_half(f, "log/ and state/ belong to different stores");
+        return refuse_incomplete_store(f, "log/ and state/ belong to different stores");
     }
     c->identity.format = max_u32(state->format, c->identity.format);
     return 0;
@@ -371,10 +371,10 @@ static int match_state(struct store_files *f, MDB_txn *txn, const struct store_c
         return code;
     }
     if (found) {
-        return join_identity(f, &identity, c);
+        return check_same_store(f, &identity, c);
     }
     if (has_raft_data(c)) {
-        return refuse_half(f, "log/ has data but state/ is empty: the state was lost");
+        return refuse_incomplete_store(f, "log/ has data but state/ is empty: the state was lost");
     }
     c->fresh = true;
     int rc = put_identity(&f->state, txn, &c->identity);
@@ -385,7 +385,7 @@ static int open_state(struct store_files *f, const struct store_config *config,
                       struct store_contents *c)
 {
     if (!store_dir_has_env(&f->dir, STORE_ENV_STATE) && has_raft_data(c)) {
-        return refuse_half(f, "log/ has data but state/ is not there: the state was lost");
+        return refuse_incomplete_store(f, "log/ has data but state/ is not there: the state was lost");
     }
     return open_part(f, STORE_ENV_STATE, &f->state, config, c, match_state);
 }
@@ -430,7 +430,7 @@ static int renew_log(struct store_files *f, MDB_txn *txn, const struct store_con
  * entries. It also gets a new store id, because other nodes may know the old one under the old node
  * id. If a crash interrupts this, state/ has no identity, and match_state() completes it at the
  * next start. */
-static int take_id(struct store_files *f, const struct store_config *config,
+static int adopt_config_id(struct store_files *f, const struct store_config *config,
                    struct store_contents *c)
 {
     raft_id before = c->identity.id;
@@ -459,7 +459,7 @@ static int count_start(struct store_files *f, MDB_txn *txn, const struct store_c
     struct buf used = BUF_INIT;
 
     c->incarnation++;
-    store_record_put_used(config->version, &used);
+    store_record_put_version(config->version, &used);
     int rc = store_writer_put(&f->log, txn, f->dbi, &replay);
     rc = rc ? rc : put_boot(&f->log, txn, c->incarnation);
     if (rc == 0) {
@@ -489,7 +489,7 @@ int store_files_open_in(const struct store_config *config, struct store_dir *dir
         code = open_state(&files, config, &c);
     }
     if (code == 0 && c.identity.id != config->id) {
-        code = take_id(&files, config, &c);
+        code = adopt_config_id(&files, config, &c);
     }
     if (code == 0) {
         code = in_transaction(&files, &files.log, config, &c, count_start);
@@ -516,9 +516,9 @@ static int read_log(struct store_files *f, MDB_txn *txn, const struct store_conf
 
     (void)config;
     if (code == 0 && !found) {
-        code = refuse_half(f, "log/ has no identity: the creation of the store was interrupted");
+        code = refuse_incomplete_store(f, "log/ has no identity: the creation of the store was interrupted");
     }
-    return code ? code : read_rest(f, txn, c);
+    return code ? code : read_log_records(f, txn, c);
 }
 
 static int read_state(struct store_files *f, MDB_txn *txn, const struct store_config *config,
@@ -529,7 +529,7 @@ static int read_state(struct store_files *f, MDB_txn *txn, const struct store_co
     int code = read_identity(&f->state, txn, &found, &identity);
 
     (void)config;
-    return code ? code : join_identity(f, &identity, c);
+    return code ? code : check_same_store(f, &identity, c);
 }
 
 /* Opens an existing environment, for writing if `to_change` is set. With a map_size of 0, LMDB
@@ -538,7 +538,7 @@ static int open_env(const struct store_files *f, const char *name, bool to_chang
                     struct store_env *out)
 {
     return to_change ? store_env_open(f->dir.path, name, 0, out)
-                     : store_env_inspect(f->dir.path, name, out);
+                     : store_env_open_read_only(f->dir.path, name, out);
 }
 
 static bool is_missing(const char *data_dir, const char *name, char path[4096])
@@ -551,7 +551,7 @@ static bool is_missing(const char *data_dir, const char *name, char path[4096])
 
 /* Opens a data directory only if it has a store. That is checked first, because opening could
  * create the directory. */
-static int open_there(const char *data_dir, bool to_change, struct store_dir *out)
+static int open_existing_dir(const char *data_dir, bool to_change, struct store_dir *out)
 {
     char path[4096];
 
@@ -570,10 +570,10 @@ static int open_there(const char *data_dir, bool to_change, struct store_dir *ou
 static int refuse_lost(const struct store_files *f)
 {
     if (!store_dir_has_data(&f->dir, STORE_ENV_LOG)) {
-        return refuse_half(f, "log/ has no data: the log was lost");
+        return refuse_incomplete_store(f, "log/ has no data: the log was lost");
     }
     if (!store_dir_has_data(&f->dir, STORE_ENV_STATE)) {
-        return refuse_half(f, "state/ has no data: the state was lost");
+        return refuse_incomplete_store(f, "state/ has no data: the state was lost");
     }
     return 0;
 }
@@ -583,7 +583,7 @@ int store_files_inspect(const char *data_dir, bool to_change, struct store_files
 {
     struct store_files files = {.dir = {NULL, -1, -1}};
     struct store_contents c = {0};
-    int code = open_there(data_dir, to_change, &files.dir);
+    int code = open_existing_dir(data_dir, to_change, &files.dir);
 
     if (code == 0) {
         code = refuse_lost(&files);
@@ -615,7 +615,7 @@ static int identity_in(const struct store_dir *dir, const char *name, struct sto
     struct store_env env;
     MDB_txn *txn;
     bool found = false;
-    int code = store_env_inspect(dir->path, name, &env);
+    int code = store_env_open_read_only(dir->path, name, &env);
 
     if (code != 0) {
         return code;
@@ -652,12 +652,12 @@ static bool is_only_prepared(const struct store_contents *c)
 
 /* Ignores errors and returns what was read before them, because a running raftd may be writing to
  * the journal, and state/ has only the identity. */
-struct store_node_info store_files_glance(const struct store_dir *dir, const char *name)
+struct store_node_info store_files_read_node_info(const struct store_dir *dir, const char *name)
 {
     struct store_files f = {.dir = *dir};
     struct store_contents c = {0};
 
-    if (store_env_glance(dir->path, name, &f.log) == 0) {
+    if (store_env_open_unverified(dir->path, name, &f.log) == 0) {
         (void)in_transaction(&f, &f.log, NULL, &c, read_log);
     }
     return (struct store_node_info){.id = c.identity.id,

@@ -59,8 +59,8 @@ struct store_node_info {
 };
 /* Reads the node id, and whether the store has been used, from the environment `name` without
  * locking it. Use it only in a child process that exits afterwards, because it frees nothing and
- * may crash (store_env_glance()). */
-struct store_node_info store_files_glance(const struct store_dir *dir, const char *name);
+ * may crash (store_env_open_unverified()). */
+struct store_node_info store_files_read_node_info(const struct store_dir *dir, const char *name);
 /* Returns the commit that writes the journal's batches to LMDB, after which the journal is not
  * needed. The commit may be empty, and borrows the tail. */
 struct store_commit store_files_replay(const struct store_files *files);

@@ -154,7 +154,7 @@ static int write_at(int fd, const uint8_t *bytes, size_t size, size_t offset)
 /* Fills the file with `size` zero bytes, because a sync takes longer on blocks that are only
  * allocated, or in a file that grows. Returns 0, an errno, or the progress callback's negative
  * code. */
-static int fill(int fd, size_t size)
+static int fill_with_zeros(int fd, size_t size)
 {
     uint8_t *zeros = map_memory();
     int rc = zeros && ftruncate(fd, (off_t)size) == 0 ? 0 : errno;
@@ -178,7 +178,7 @@ static bool lacks_blocks(int fd)
 
 /* Opens the journal file, and refills it with zeros if it is damaged, has the wrong size or lacks
  * blocks. Returns 0, an errno, or the progress callback's negative code. */
-static int prepare(struct store_journal *j, const struct store_dir *dir, bool is_intact,
+static int prepare_file(struct store_journal *j, const struct store_dir *dir, bool is_intact,
                    bool has_space, struct store_position *at)
 {
     uint32_t pages = store_ring_size(store_file_system_bytes(dir->path));
@@ -191,7 +191,7 @@ static int prepare(struct store_journal *j, const struct store_dir *dir, bool is
     if (!is_intact || pages != at->pages || lacks_blocks(j->fd)) {
         at->pages = pages;
         at->page = 0;
-        rc = has_space ? fill(j->fd, bytes_of(pages)) : ENOSPC;
+        rc = has_space ? fill_with_zeros(j->fd, bytes_of(pages)) : ENOSPC;
     }
     return rc || fsync(j->fd) == 0 ? rc : errno;
 }
@@ -199,7 +199,7 @@ static int prepare(struct store_journal *j, const struct store_dir *dir, bool is
 int store_journal_open(struct store_journal *j, const struct store_dir *dir, bool is_intact,
                        bool has_space, struct store_position *at)
 {
-    int rc = prepare(j, dir, is_intact, has_space, at);
+    int rc = prepare_file(j, dir, is_intact, has_space, at);
 
     if (rc == 0) {
         /* Otherwise a write of one page into a large folio counts as 1 MiB of dirty memory. */

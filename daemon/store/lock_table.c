@@ -49,7 +49,7 @@ static int find_table(uintmax_t inode, struct mapped_range *out)
 
 /* Replaces the file mapping by private memory with the same content. The address stays the same,
  * because LMDB has pointers into it. */
-static void replace(const struct mapped_range *table, size_t used)
+static void replace_with_private_memory(const struct mapped_range *table, size_t used)
 {
     const size_t size = (size_t)((char *)table->end - (char *)table->start);
     struct buf content = BUF_INIT;
@@ -87,7 +87,7 @@ int store_lock_table_detach(const char *path, size_t used)
     buf_printf(&name, "%s/lock.mdb", path);
     const int code = stat(buf_str(&name), &file) ? -errno : find_table(file.st_ino, &table);
     if (code == 0) {
-        replace(&table, used);
+        replace_with_private_memory(&table, used);
     }
     buf_done(&name);
     return code;

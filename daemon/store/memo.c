@@ -20,7 +20,7 @@ struct store_cache_file {
     struct store_worker worker;
     struct buf dir, path, content;
     bool is_writing, hangs;
-    bool is_named; /* the file's directory entry is durable. Only the writing thread uses this */
+    bool is_name_synced; /* the file's directory entry is durable. Only the writing thread uses this */
     int code;      /* of the last write */
 };
 
@@ -54,8 +54,8 @@ static int write_file(void *cache_file, const void *job)
     }
     code = code || fdatasync(fd) == 0 ? code : -errno;
     (void)close(fd);
-    code = code || m->is_named ? code : fd_sync_dir(AT_FDCWD, (const char *)m->dir.data);
-    m->is_named = code == 0;
+    code = code || m->is_name_synced ? code : fd_sync_dir(AT_FDCWD, (const char *)m->dir.data);
+    m->is_name_synced = code == 0;
     return code;
 }
 

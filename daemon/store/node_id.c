@@ -36,11 +36,11 @@ static bool become_owner(int dir_fd)
         _exit(1);
     }
     const struct store_node_info found =
-        store_files_glance(&(struct store_dir){here, dir_fd, -1}, name);
+        store_files_read_node_info(&(struct store_dir){here, dir_fd, -1}, name);
     _exit(write(to, &found, sizeof found) < 0);
 }
 
-static struct store_node_info ask_child(int dir_fd, const char *name)
+static struct store_node_info read_in_child(int dir_fd, const char *name)
 {
     struct store_node_info found = {0};
     int ends[2];
@@ -61,7 +61,7 @@ static struct store_node_info ask_child(int dir_fd, const char *name)
     return found;
 }
 
-static struct store_node_info glance(const char *data_dir)
+static struct store_node_info read_node_info(const char *data_dir)
 {
     /* A running raftd may reuse a page while it is read, so log/ gets a second try. */
     static const char *const names[] = {STORE_ENV_LOG, STORE_ENV_LOG, STORE_ENV_STATE};
@@ -69,7 +69,7 @@ static struct store_node_info glance(const char *data_dir)
     struct store_node_info found = {0};
 
     for (size_t i = 0; dir.fd >= 0 && !found.id && i < sizeof names / sizeof *names; i++) {
-        found = store_dir_has_data(&dir, names[i]) ? ask_child(dir.fd, names[i]) : found;
+        found = store_dir_has_data(&dir, names[i]) ? read_in_child(dir.fd, names[i]) : found;
     }
     fd_close(dir.fd);
     return found;
@@ -77,7 +77,7 @@ static struct store_node_info glance(const char *data_dir)
 
 raft_id store_node_id(const char *data_dir, bool *is_used)
 {
-    const struct store_node_info found = glance(data_dir);
+    const struct store_node_info found = read_node_info(data_dir);
 
     *is_used = found.is_used;
     return found.id;
@@ -85,7 +85,7 @@ raft_id store_node_id(const char *data_dir, bool *is_used)
 
 bool store_has_run(const char *data_dir, raft_id id)
 {
-    const struct store_node_info found = glance(data_dir);
+    const struct store_node_info found = read_node_info(data_dir);
 
     return found.id == id && found.has_run;
 }

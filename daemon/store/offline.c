@@ -110,7 +110,7 @@ static int read_applied(struct store_offline *o)
     return code;
 }
 
-static int misfit(const struct store_offline *o, const char *why)
+static int report_mismatch(const struct store_offline *o, const char *why)
 {
     const struct store_found *f = &o->found;
 
@@ -122,7 +122,7 @@ static int misfit(const struct store_offline *o, const char *why)
 
 /* Returns true if the state is a snapshot beyond the start of the log: its rows became durable, and
  * the process ended before it cut the log. */
-static bool is_ahead(const struct store_found *f)
+static bool is_snapshot_ahead(const struct store_found *f)
 {
     const struct store_applied *m = &f->applied;
 
@@ -135,14 +135,14 @@ static int match_applied_to_log(struct store_offline *o)
     const struct raft_point *at = &f->applied.at;
 
     if (at->index == 0) {
-        return f->base.index ? misfit(o, "the log begins later, and the state was never written")
+        return f->base.index ? report_mismatch(o, "the log begins later, and the state was never written")
                              : 0;
     }
     if (o->applied_term == at->term) {
-        return o->applied_chain == at->chain ? 0 : misfit(o, "the entry there has another chain");
+        return o->applied_chain == at->chain ? 0 : report_mismatch(o, "the entry there has another chain");
     }
-    if (!is_ahead(f)) {
-        return misfit(o, "the log holds no such entry");
+    if (!is_snapshot_ahead(f)) {
+        return report_mismatch(o, "the log holds no such entry");
     }
     begin_after(o, at);
     raft_point_done(&f->base);
@@ -157,7 +157,7 @@ static int match_applied_to_log(struct store_offline *o)
 
 /* ---- Use ---- */
 
-static void describe(struct store_offline *o, const struct store_contents *c)
+static void fill_found(struct store_offline *o, const struct store_contents *c)
 {
     o->found = (struct store_found){.format = o->files.replayed.format &&
                                                       c->identity.format < STORE_FORMAT_JOURNAL
@@ -179,7 +179,7 @@ static void describe(struct store_offline *o, const struct store_contents *c)
 
 void store_offline_begin(void)
 {
-    store_fault_offline();
+    store_fault_set_offline();
 }
 
 int store_offline_open(const char *data_dir, bool to_change, struct store_offline **out)
@@ -187,13 +187,13 @@ int store_offline_open(const char *data_dir, bool to_change, struct store_offlin
     struct store_contents contents;
     struct store_offline *o = mem_zalloc(sizeof *o);
 
-    store_fault_guard(data_dir);
+    store_fault_catch_sigbus(data_dir);
     int code = store_files_inspect(data_dir, to_change, &o->files, &contents);
     if (code != 0) {
         mem_free(o);
         return code;
     }
-    describe(o, &contents);
+    fill_found(o, &contents);
     int state_code = read_applied(o);
     code = verify_log(o);
     if (code == 0 && state_code == 0) {
@@ -242,14 +242,14 @@ static int save_term(struct store_offline *o, raft_term term)
                                         .loyal_ms = f->loyal_ms,
                                         .base = o->is_new_base ? &f->base : NULL,
                                         .reset = o->is_new_base};
-    return store_writer_offline(&o->files.log, o->files.dbi, &commit);
+    return store_writer_write_offline(&o->files.log, o->files.dbi, &commit);
 }
 
 static int cut_log(struct store_offline *o, const struct raft_point *base)
 {
     const struct store_commit commit = {.batch = {.seq = 2, .base = base, .reset = true}};
 
-    return store_writer_offline(&o->files.log, o->files.dbi, &commit);
+    return store_writer_write_offline(&o->files.log, o->files.dbi, &commit);
 }
 
 /* Saves the term, writes the rows and cuts the log, in the same order as a node that receives a
@@ -269,7 +269,7 @@ int store_offline_replace_log(struct store_offline *o, const struct store_checkp
     at->chain = raft_chain_after(o->found.last_chain, &entry);
     snapshot.applied.installed = true;
     int code = save_term(o, at->term);
-    code = code ? code : store_rows_offline(&o->files.state, &snapshot);
+    code = code ? code : store_rows_write_offline(&o->files.state, &snapshot);
     return code ? code : cut_log(o, at);
 }
 

@@ -93,14 +93,14 @@ static int write_all(const struct store_files *files, const struct store_initial
     base->membership = b->membership(b->arg, store);
     for (bool more = true; more && code == 0;) {
         more = b->next_rows(b->arg, &state);
-        code = store_rows_offline(&files->state, &state);
+        code = store_rows_write_offline(&files->state, &state);
     }
-    code = code ? code : store_writer_offline(&files->log, files->dbi, &commit);
+    code = code ? code : store_writer_write_offline(&files->log, files->dbi, &commit);
     blob_unref(base->membership);
     return code;
 }
 
-static int fill(struct store_dir *dir, const struct store_initial_data *b)
+static int create_and_fill_store(struct store_dir *dir, const struct store_initial_data *b)
 {
     struct store_files files;
     struct uuid store;
@@ -121,7 +121,7 @@ static int fill(struct store_dir *dir, const struct store_initial_data *b)
 
 /* Removes what a failed store_offline_make() created. Nothing of value can be in the directory,
  * because it was empty before. */
-static void undo(const char *data_dir, bool was_there)
+static void undo_make(const char *data_dir, bool was_there)
 {
     struct store_dir dir;
 
@@ -143,7 +143,7 @@ int store_offline_make(const char *data_dir, const struct store_initial_data *b)
     struct store_dir dir;
     bool was_there = access(data_dir, F_OK) == 0;
 
-    store_fault_guard(data_dir);
+    store_fault_catch_sigbus(data_dir);
     int code = store_dir_open_unfinished(data_dir, &dir);
     if (code != 0) {
         return code;
@@ -157,11 +157,11 @@ int store_offline_make(const char *data_dir, const struct store_initial_data *b)
     }
     code = store_unfinished_begin(&dir, RESTORE, b->id);
     if (code == 0) {
-        code = fill(&dir, b);
+        code = create_and_fill_store(&dir, b);
     }
     store_dir_close(&dir);
     if (code != 0) {
-        undo(data_dir, was_there);
+        undo_make(data_dir, was_there);
     }
     return code;
 }
@@ -216,7 +216,7 @@ int store_offline_reset(const char *data_dir, raft_id *id)
     if (code != 0) {
         return code;
     }
-    store_fault_guard(data_dir);
+    store_fault_catch_sigbus(data_dir);
     code = store_dir_open_unfinished(data_dir, &dir);
     if (code != 0) {
         return code;
@@ -259,7 +259,7 @@ static bool is_locked(const struct store_dir *dir)
     return locked;
 }
 
-static enum store_dir_content holds(const struct store_dir *dir)
+static enum store_dir_content classify_dir(const struct store_dir *dir)
 {
     if (is_locked(dir)) {
         return STORE_HOLDS_USED_STORE;
@@ -283,7 +283,7 @@ int store_offline_peek(const char *data_dir, enum store_dir_content *out)
 
     *out = STORE_HOLDS_NOTHING;
     if (dir.fd >= 0) {
-        *out = holds(&dir);
+        *out = classify_dir(&dir);
         code = store_dir_check(&dir);
     } else if (errno != ENOENT) {
         code = store_fault_report("the data directory cannot be opened", data_dir, errno);
@@ -298,7 +298,7 @@ int store_offline_discard(const char *data_dir)
 {
     struct store_dir dir;
 
-    store_fault_guard(data_dir);
+    store_fault_catch_sigbus(data_dir);
     int code = store_dir_open_unfinished(data_dir, &dir);
     if (code != 0) {
         return code;

@@ -92,7 +92,7 @@ struct page_walk {
     uint8_t *seen;                        /* one bit for each page up to the last */
     uint64_t at;                          /* the page being checked */
     int error;                            /* errno if a page could not be read */
-    int ended;                            /* the code of store_long_work_report() */
+    int stop_code;                            /* the code of store_long_work_report() */
     uint64_t claimed;                     /* count of used and free pages so far */
     struct lmdb_database found[DATABASES_MAX]; /* databases in the main one */
     unsigned found_count;
@@ -196,7 +196,7 @@ static const char *read_at(struct page_walk *w, uint64_t offset, uint8_t *out, s
 
 /* Records `count` pages from `first` as seen. Returns NULL, or a reason if a page is out of range
  * or was seen before. */
-static const char *claim(struct page_walk *w, uint64_t first, uint64_t count)
+static const char *claim_pages(struct page_walk *w, uint64_t first, uint64_t count)
 {
     w->at = first;
     if (first < 2 || first > w->last || count > w->last - first + 1) {
@@ -316,7 +316,7 @@ static const char *check_key(struct page_walk *w, const struct lmdb_node *n, boo
 
 /* Checks the header of a large value that begins at page `first`, and records its pages as used.
  * Returns NULL, or what is wrong. */
-static const char *take_overflow(struct page_walk *w, uint64_t first, size_t value_size)
+static const char *check_overflow_pages(struct page_walk *w, uint64_t first, size_t value_size)
 {
     uint8_t header[HEADER_SIZE];
     uint64_t needed = (HEADER_SIZE - 1 + value_size) / w->page_size + 1;
@@ -337,12 +337,12 @@ static const char *take_overflow(struct page_walk *w, uint64_t first, size_t val
         return "it is too short for its value";
     }
     w->counted.overflow += count;
-    return claim(w, first, count);
+    return claim_pages(w, first, count);
 }
 
 /* Checks a record of the free list, which has a count and then page numbers in descending order,
  * and records those pages as seen. Returns NULL, or what is wrong. */
-static const char *take_free(struct page_walk *w, const uint8_t *value, size_t size)
+static const char *check_free_list_record(struct page_walk *w, const uint8_t *value, size_t size)
 {
     uint64_t at = w->at;
     bool has_count = size >= sizeof(uint64_t) && size % sizeof(uint64_t) == 0;
@@ -356,7 +356,7 @@ static const char *take_free(struct page_walk *w, const uint8_t *value, size_t s
         if (i > 1 && page >= u64_at(value + (i - 1) * sizeof(uint64_t))) {
             return "its list of free pages is out of order";
         }
-        const char *why = claim(w, page, 1);
+        const char *why = claim_pages(w, page, 1);
         if (why) {
             return why;
         }
@@ -367,7 +367,7 @@ static const char *take_free(struct page_walk *w, const uint8_t *value, size_t s
 
 /* Passes a record to the callback of a partial check, and ends the part once enough bytes have been
  * read. Returns the callback's result. */
-static const char *take_record(struct page_walk *w, const struct lmdb_node *n, const uint8_t *value)
+static const char *pass_record_to_callback(struct page_walk *w, const struct lmdb_node *n, const uint8_t *value)
 {
     struct store_partial_check *part = w->part;
     const char *why = (w->is_main ? part->named : part->record)(
@@ -381,14 +381,14 @@ static const char *take_record(struct page_walk *w, const struct lmdb_node *n, c
     return why;
 }
 
-static const char *take_value(struct page_walk *w, const struct lmdb_node *n, const uint8_t *value)
+static const char *check_value(struct page_walk *w, const struct lmdb_node *n, const uint8_t *value)
 {
-    return w->is_free ? take_free(w, value, n->value_size)
-           : w->part  ? take_record(w, n, value)
+    return w->is_free ? check_free_list_record(w, value, n->value_size)
+           : w->part  ? pass_record_to_callback(w, n, value)
                       : NULL;
 }
 
-static const char *take_big_value(struct page_walk *w, const struct lmdb_node *n, uint64_t first)
+static const char *check_big_value(struct page_walk *w, const struct lmdb_node *n, uint64_t first)
 {
     const size_t size = n->value_size;
     uint64_t offset = first * w->page_size + HEADER_SIZE;
@@ -400,13 +400,13 @@ static const char *take_big_value(struct page_walk *w, const struct lmdb_node *n
     const char *why = read_at(w, offset, value, size);
 
     if (!why) {
-        why = take_value(w, n, value);
+        why = check_value(w, n, value);
     }
     mem_free(value);
     return why;
 }
 
-static const char *take_database(struct page_walk *w, const struct lmdb_node *n)
+static const char *add_database(struct page_walk *w, const struct lmdb_node *n)
 {
     if (!w->is_main || n->value_size != DATABASE_SIZE) {
         return "there is a database in the wrong place";
@@ -420,10 +420,10 @@ static const char *take_database(struct page_walk *w, const struct lmdb_node *n)
     if (!w->part || !is_staged) { /* a part follows one database, and staged rows have no digest */
         w->found[w->found_count++] = database_at(n->value);
     }
-    return take_value(w, n, n->value);
+    return check_value(w, n, n->value);
 }
 
-static const char *take_leaf(struct page_walk *w, const struct lmdb_node *n)
+static const char *check_leaf_node(struct page_walk *w, const struct lmdb_node *n)
 {
     uint64_t at = w->at;
     const char *why = check_key(w, n, false);
@@ -437,14 +437,14 @@ static const char *take_leaf(struct page_walk *w, const struct lmdb_node *n)
     }
     switch (n->flags) {
     case 0:
-        return take_value(w, n, n->value);
+        return check_value(w, n, n->value);
     case NODE_DATABASE:
-        return take_database(w, n);
+        return add_database(w, n);
     case NODE_BIG: {
         uint64_t first = u64_at(n->value);
-        why = take_overflow(w, first, n->value_size);
+        why = check_overflow_pages(w, first, n->value_size);
         if (!why && (w->is_free || w->part)) {
-            why = take_big_value(w, n, first);
+            why = check_big_value(w, n, first);
         }
         if (!why) {
             w->at = at;
@@ -458,21 +458,21 @@ static const char *take_leaf(struct page_walk *w, const struct lmdb_node *n)
 
 /* ---- Trees ---- */
 
-static const char *go_on(struct page_walk *w)
+static const char *report_progress(struct page_walk *w)
 {
-    w->ended =
+    w->stop_code =
         store_long_work_report("verifying the pages of the data", "pages", w->claimed, w->last - 1);
-    return w->ended ? "the check was stopped" : NULL;
+    return w->stop_code ? "the check was stopped" : NULL;
 }
 
-static const char *enter(struct page_walk *w, unsigned depth, uint64_t number)
+static const char *enter_page(struct page_walk *w, unsigned depth, uint64_t number)
 {
     struct tree_level *l = &w->levels[depth];
     bool is_branch = depth + 1U < w->database->depth;
-    const char *why = claim(w, number, 1);
+    const char *why = claim_pages(w, number, 1);
 
     if (!why && !w->part) {
-        why = go_on(w);
+        why = report_progress(w);
     }
     if (!why) {
         why = read_at(w, number * w->page_size, l->bytes, w->page_size);
@@ -509,7 +509,7 @@ static bool is_child_passed(const struct page_walk *w, const struct tree_level *
 static const char *walk_pages(struct page_walk *w)
 {
     unsigned depth = 0;
-    const char *why = enter(w, 0, w->database->root);
+    const char *why = enter_page(w, 0, w->database->root);
 
     while (!why && !w->is_cut) {
         struct tree_level *l = &w->levels[depth];
@@ -524,11 +524,11 @@ static const char *walk_pages(struct page_walk *w)
         }
         struct lmdb_node n = node_of(l, l->next, is_branch);
         if (!is_branch) {
-            why = take_leaf(w, &n);
+            why = check_leaf_node(w, &n);
         } else {
             why = l->next == 0 ? NULL : check_key(w, &n, true); /* the first has no key */
             if (!why && !is_child_passed(w, l)) {
-                why = enter(w, ++depth, n.child);
+                why = enter_page(w, ++depth, n.child);
             }
         }
         l->next++;
@@ -596,7 +596,7 @@ static const char *walk_all(struct page_walk *w, const struct meta *m)
 /* Returns the last key of the free list, or 0 if there is none or it is unreadable. That key is a
  * transaction number, because each transaction lists the pages that it replaced under its own
  * number. */
-static uint64_t last_freed(struct page_walk *w, const struct lmdb_database *database)
+static uint64_t last_free_list_txn(struct page_walk *w, const struct lmdb_database *database)
 {
     struct tree_level *l = &w->levels[0];
     uint64_t number = database->root;
@@ -658,7 +658,7 @@ static const char *read_meta(struct page_walk *w, uint64_t number, struct meta *
 /* Returns true if the two meta pages are from consecutive transactions, or the file is new.
  * Transaction n writes meta page n % 2. With a wrong number, LMDB would use the state before the
  * last commit, or take the older page for the newer. */
-static bool follow_each_other(const struct meta *newer, const struct meta *older)
+static bool are_consecutive(const struct meta *newer, const struct meta *older)
 {
     return (newer->txn == 0 && older->txn == 0) ||
            (newer->txn - older->txn == 1 && newer->txn % 2 == newer->number);
@@ -667,9 +667,9 @@ static bool follow_each_other(const struct meta *newer, const struct meta *older
 /* Returns true if the free list of a meta page matches the page's transaction number. The older
  * page may be two ahead, because LMDB restores only the number if it cannot write the meta page of
  * a commit. */
-static bool is_of_its_number(struct page_walk *w, const struct meta *m, bool is_older)
+static bool matches_txn_number(struct page_walk *w, const struct meta *m, bool is_older)
 {
-    uint64_t freed = last_freed(w, &m->free);
+    uint64_t freed = last_free_list_txn(w, &m->free);
 
     return freed == 0 || freed == m->txn || (is_older && freed == m->txn + 2);
 }
@@ -692,8 +692,8 @@ static const char *pick_meta(struct page_walk *w, struct meta *out)
     if (out->last < 1 || out->last > w->file_size / w->page_size + PAGES_AHEAD) {
         return "its last page is far after the end of the file";
     }
-    if (!follow_each_other(out, &metas[!newer]) || !is_of_its_number(w, out, false) ||
-        !is_of_its_number(w, &metas[!newer], true)) {
+    if (!are_consecutive(out, &metas[!newer]) || !matches_txn_number(w, out, false) ||
+        !matches_txn_number(w, &metas[!newer], true)) {
         return "the meta pages are not from the last two transactions";
     }
     return NULL;
@@ -708,10 +708,10 @@ uint64_t store_pages_last_commit(int fd)
         return 0;
     }
     const unsigned newer = metas[1].txn > metas[0].txn;
-    return follow_each_other(&metas[newer], &metas[!newer]) ? metas[newer].txn : 0;
+    return are_consecutive(&metas[newer], &metas[!newer]) ? metas[newer].txn : 0;
 }
 
-static const char *check(struct page_walk *w, uint64_t file_size)
+static const char *check_all_pages(struct page_walk *w, uint64_t file_size)
 {
     struct meta m;
 
@@ -721,9 +721,9 @@ static const char *check(struct page_walk *w, uint64_t file_size)
         why = "the disk lacks the last commit";
     }
     if (!why && !w->part) {
-        w->ended = store_preload(w->fd, (m.last + 1) * w->page_size);
+        w->stop_code = store_preload(w->fd, (m.last + 1) * w->page_size);
     }
-    if (!why && !w->ended) {
+    if (!why && !w->stop_code) {
         w->seen = mem_zalloc(m.last / 8 + 1);
         why = walk_all(w, &m);
         mem_free(w->seen);
@@ -742,7 +742,7 @@ const char *store_pages_check_part(int fd, struct store_partial_check *part)
     struct stat st;
 
     w.error = fstat(fd, &st) == 0 ? 0 : errno;
-    const char *why = w.error ? "it cannot be read" : check(&w, (uint64_t)st.st_size);
+    const char *why = w.error ? "it cannot be read" : check_all_pages(&w, (uint64_t)st.st_size);
     part->page = w.at;
     part->error = w.error;
     return why;
@@ -760,10 +760,10 @@ static int check_file(int fd, const char *file)
     }
     struct page_walk *w = mem_zalloc(sizeof *w);
     w->fd = fd;
-    const char *why = check(w, (uint64_t)st.st_size);
+    const char *why = check_all_pages(w, (uint64_t)st.st_size);
     uint64_t page = w->at;
     int error = w->error;
-    int ended = w->ended;
+    int ended = w->stop_code;
     mem_free(w);
     if (ended) {
         return ended;

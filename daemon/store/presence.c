@@ -23,9 +23,9 @@ static void check_content(struct store_open_file *f, const struct stat *open)
     const uint64_t commit = f->is_lmdb ? store_pages_last_commit(f->fd) : 0;
 
     if ((uint64_t)open->st_size < f->size) {
-        f->harm = "was cut short or overwritten";
+        f->damage = "was cut short or overwritten";
     } else if (commit && commit < f->commit) {
-        f->harm = "was overwritten with an older copy";
+        f->damage = "was overwritten with an older copy";
     }
     f->size = (uint64_t)open->st_size;
     f->commit = commit ? commit : f->commit;
@@ -33,7 +33,7 @@ static void check_content(struct store_open_file *f, const struct stat *open)
 
 /* Returns a hash of the path that the kernel has for an open file, or 0. The path changes if the file
  * is deleted or moved, and reading it needs no access to the directories. */
-static uint64_t place_of(int fd)
+static uint64_t path_hash_of(int fd)
 {
     char link[32], path[PATH_MAX];
 
@@ -44,9 +44,9 @@ static uint64_t place_of(int fd)
 
 static bool has_moved(const struct store_open_file *f)
 {
-    const uint64_t place = place_of(f->fd);
+    const uint64_t place = path_hash_of(f->fd);
 
-    return place && f->place && place != f->place;
+    return place && f->path_hash && place != f->path_hash;
 }
 
 /* Checks that the file's name still refers to the open file, and adds a finding to `out` if not. It
@@ -70,7 +70,7 @@ static void check_name(const char *directory, struct store_open_file *f, const s
         f->is_comparable = true;
         f->device = named.st_dev;
         f->inode = named.st_ino;
-        f->place = place_of(f->fd);
+        f->path_hash = path_hash_of(f->fd);
     } else if (f->is_comparable) {
         store_finding_add(out, STORE_LOST, directory, f->name, "was replaced by another file");
     } else {
@@ -91,8 +91,8 @@ static void check_file(const char *directory, struct store_open_file *f, bool wi
     if (with_content) {
         check_content(f, &open);
     }
-    if (f->harm) {
-        store_finding_add(out, STORE_LOST, directory, f->name, "%s", f->harm);
+    if (f->damage) {
+        store_finding_add(out, STORE_LOST, directory, f->name, "%s", f->damage);
     } else {
         check_name(directory, f, &open, out);
     }

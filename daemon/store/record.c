@@ -42,14 +42,14 @@ static uint32_t sum_named(const char *name, const uint8_t *record, size_t size)
     return crc32c(crc32c(0, name, strlen(name)), record + 4, size - 4);
 }
 
-static void seal(const char *name, uint8_t *record, size_t size)
+static void put_checksum(const char *name, uint8_t *record, size_t size)
 {
     (void)put_u32(record, sum_named(name, record, size));
 }
 
 /* Verifies the checksum of a named record, and leaves the cursor `c` after it. Returns NULL, or
  * what is wrong. */
-static const char *unseal(const char *name, const void *data, size_t size, struct cursor *c)
+static const char *verify_checksum(const char *name, const void *data, size_t size, struct cursor *c)
 {
     if (size < 8) {
         return "record too short";
@@ -71,7 +71,7 @@ const char *store_record_check_named(struct cursor name, struct cursor record)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const bool has_name =
             name.left == strlen(names[i]) && memcmp(name.data, names[i], name.left) == 0;
-        const bool has_sum = !unseal(names[i], record.data, record.left, &(struct cursor){0});
+        const bool has_sum = !verify_checksum(names[i], record.data, record.left, &(struct cursor){0});
 
         if (has_name != has_sum) {
             return "the checksum of a named record differs";
@@ -88,10 +88,10 @@ void store_record_put_identity(const struct store_identity *identity,
     p = put_u32(p, identity->id);
     p = put_u64(p, identity->created_ms);
     (void)put_uuid(p, &identity->store);
-    seal(STORE_NAME_FMT, out, STORE_IDENTITY_SIZE);
+    put_checksum(STORE_NAME_FMT, out, STORE_IDENTITY_SIZE);
 }
 
-bool store_record_reads(uint32_t format)
+bool store_record_is_known_format(uint32_t format)
 {
     return format >= STORE_FORMAT_MIN && format <= STORE_FORMAT;
 }
@@ -100,13 +100,13 @@ const char *store_record_get_identity(const void *data, size_t size, struct stor
 {
     struct store_identity found;
     struct cursor c;
-    const char *why = unseal(STORE_NAME_FMT, data, size, &c);
+    const char *why = verify_checksum(STORE_NAME_FMT, data, size, &c);
 
     if (why) {
         return why;
     }
     found.format = cursor_u32(&c);
-    if (!store_record_reads(found.format)) {
+    if (!store_record_is_known_format(found.format)) {
         return "the format is of another version of raftd";
     }
     if (size != STORE_IDENTITY_SIZE) {
@@ -123,7 +123,7 @@ uint32_t store_record_format(const void *data, size_t size)
 {
     struct cursor c;
 
-    return unseal(STORE_NAME_FMT, data, size, &c) ? 0 : cursor_u32(&c);
+    return verify_checksum(STORE_NAME_FMT, data, size, &c) ? 0 : cursor_u32(&c);
 }
 
 bool store_record_same_identity(const struct store_identity *a, const struct store_identity *b)
@@ -138,14 +138,14 @@ void store_record_put_hard(const struct store_hard_state *hard, uint8_t out[STOR
     p = put_u64(p, hard->term);
     p = put_uuid(p, &hard->cluster);
     (void)put_u32(p, hard->loyal_ms);
-    seal(STORE_NAME_HARD, out, STORE_HARD_SIZE);
+    put_checksum(STORE_NAME_HARD, out, STORE_HARD_SIZE);
 }
 
 const char *store_record_get_hard(const void *data, size_t size, struct store_hard_state *out)
 {
     struct store_hard_state found;
     struct cursor c;
-    const char *why = unseal(STORE_NAME_HARD, data, size, &c);
+    const char *why = verify_checksum(STORE_NAME_HARD, data, size, &c);
 
     if (why) {
         return why;
@@ -169,14 +169,14 @@ void store_record_put_position(const struct store_position *position,
     p = put_u64(p, position->number);
     p = put_u32(put_u32(p, position->page), 0);
     (void)put_u64(p, position->held);
-    seal(STORE_NAME_POSITION, out, STORE_POSITION_SIZE);
+    put_checksum(STORE_NAME_POSITION, out, STORE_POSITION_SIZE);
 }
 
 const char *store_record_get_position(const void *data, size_t size, struct store_position *out)
 {
     struct store_position found;
     struct cursor c;
-    const char *why = unseal(STORE_NAME_POSITION, data, size, &c);
+    const char *why = verify_checksum(STORE_NAME_POSITION, data, size, &c);
 
     if (why || size != STORE_POSITION_SIZE) {
         return why ? why : "record has the wrong size";
@@ -196,13 +196,13 @@ const char *store_record_get_position(const void *data, size_t size, struct stor
 void store_record_put_boot(uint64_t incarnation, uint8_t out[STORE_BOOT_SIZE])
 {
     (void)put_u64(put_u32(out + 4, 0), incarnation);
-    seal(STORE_NAME_BOOT, out, STORE_BOOT_SIZE);
+    put_checksum(STORE_NAME_BOOT, out, STORE_BOOT_SIZE);
 }
 
 const char *store_record_get_boot(const void *data, size_t size, uint64_t *incarnation)
 {
     struct cursor c;
-    const char *why = unseal(STORE_NAME_BOOT, data, size, &c);
+    const char *why = verify_checksum(STORE_NAME_BOOT, data, size, &c);
 
     if (why) {
         return why;
@@ -215,18 +215,18 @@ const char *store_record_get_boot(const void *data, size_t size, uint64_t *incar
     return NULL;
 }
 
-void store_record_put_used(const char *version, struct buf *out)
+void store_record_put_version(const char *version, struct buf *out)
 {
     out->size = 0;
     buf_put_u64(out, 0); /* the checksum, and 4 unused bytes */
     buf_put_str(out, version);
-    seal(STORE_NAME_USED, out->data, out->size);
+    put_checksum(STORE_NAME_USED, out->data, out->size);
 }
 
-const char *store_record_get_used(const void *data, size_t size, char out[STORE_VERSION_SIZE])
+const char *store_record_get_version(const void *data, size_t size, char out[STORE_VERSION_SIZE])
 {
     struct cursor c;
-    const char *why = unseal(STORE_NAME_USED, data, size, &c);
+    const char *why = verify_checksum(STORE_NAME_USED, data, size, &c);
 
     if (why) {
         return why;
@@ -278,13 +278,13 @@ void store_record_put_base(const struct raft_point *base, struct buf *out)
     out->size = 0;
     buf_put_u64(out, 0); /* the checksum, and 4 unused bytes */
     put_point(out, base);
-    seal(STORE_NAME_BASE, out->data, out->size);
+    put_checksum(STORE_NAME_BASE, out->data, out->size);
 }
 
 const char *store_record_get_base(const void *data, size_t size, struct raft_point *out)
 {
     struct cursor c;
-    const char *why = unseal(STORE_NAME_BASE, data, size, &c);
+    const char *why = verify_checksum(STORE_NAME_BASE, data, size, &c);
 
     if (why) {
         return why;
@@ -303,14 +303,14 @@ void store_record_put_applied(const struct store_applied *applied, struct buf *o
     buf_put_u64(out, applied->revision);
     buf_put_u64(out, applied->digest);
     put_point(out, &applied->at);
-    seal(STORE_NAME_APPLIED, out->data, out->size);
+    put_checksum(STORE_NAME_APPLIED, out->data, out->size);
 }
 
 const char *store_record_get_applied(const void *data, size_t size, struct store_applied *out)
 {
     struct store_applied found = {0};
     struct cursor c;
-    const char *why = unseal(STORE_NAME_APPLIED, data, size, &c);
+    const char *why = verify_checksum(STORE_NAME_APPLIED, data, size, &c);
 
     if (why) {
         return why;

@@ -89,7 +89,7 @@ const char *store_record_get_identity(const void *data, size_t size, struct stor
 /* Returns the format number in an identity record, even of an unknown format, or 0 if the record is
  * unreadable. */
 uint32_t store_record_format(const void *data, size_t size);
-bool store_record_reads(uint32_t format); /* true if this raftd can read the format */
+bool store_record_is_known_format(uint32_t format); /* true if this raftd can read the format */
 bool store_record_same_identity(const struct store_identity *a, const struct store_identity *b);
 
 void store_record_put_hard(const struct store_hard_state *hard, uint8_t out[STORE_HARD_SIZE]);
@@ -98,8 +98,8 @@ const char *store_record_get_hard(const void *data, size_t size, struct store_ha
 void store_record_put_boot(uint64_t incarnation, uint8_t out[STORE_BOOT_SIZE]);
 const char *store_record_get_boot(const void *data, size_t size, uint64_t *incarnation);
 
-void store_record_put_used(const char *version, struct buf *out);
-const char *store_record_get_used(const void *data, size_t size, char out[STORE_VERSION_SIZE]);
+void store_record_put_version(const char *version, struct buf *out);
+const char *store_record_get_version(const void *data, size_t size, char out[STORE_VERSION_SIZE]);
 
 /* These encode and decode the log's base and the state's applied position. After decoding, the
  * caller owns a reference to the point. */

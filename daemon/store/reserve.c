@@ -40,7 +40,7 @@ uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64
     return end >= enough ? 0 : target;
 }
 
-void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_space_need *need)
+void store_need_add_record(uint64_t key_and_value, uint32_t page, struct store_space_need *need)
 {
     uint64_t bytes = key_and_value + OVERHEAD;
 
@@ -175,7 +175,7 @@ static bool extend(struct store_reserve *r, uint64_t used, uint64_t target)
 
 /* Returns the environment's used size and limit. The first call also examines the file system.
  * Where blocks cannot be allocated ahead, each call measures the free space again. */
-static struct map_usage begin(struct store_reserve *r)
+static struct map_usage refresh_measures(struct store_reserve *r)
 {
     struct map_usage m = measure(r);
 
@@ -191,9 +191,9 @@ static struct map_usage begin(struct store_reserve *r)
     return m;
 }
 
-uint32_t store_reserve_keep(struct store_reserve *r, bool *news)
+uint32_t store_reserve_refill(struct store_reserve *r, bool *news)
 {
-    struct map_usage m = begin(r);
+    struct map_usage m = refresh_measures(r);
     bool low = atomic_load(&r->low);
     uint64_t target = store_reserve_target(m.used, r->end, r->step, m.limit, low);
     low = target != 0 && !extend(r, m.used, target);
@@ -248,7 +248,7 @@ static uint64_t end_needed(const struct map_usage *m, const struct store_space_n
 
 bool store_reserve_covers(struct store_reserve *r, const struct store_space_need *need, bool *news)
 {
-    struct map_usage m = begin(r);
+    struct map_usage m = refresh_measures(r);
 
     if (r->end >= end_needed(&m, need, 0)) {
         return true;

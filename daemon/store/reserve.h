@@ -49,7 +49,7 @@ int store_reserve_unshare(const struct store_reserve *r);
 /* Extends the reservation if half of it is used. Call it after each commit. Returns the
  * milliseconds until it has to be called again, or 0 for after the next commit. Sets `news` if
  * `low` has changed. */
-uint32_t store_reserve_keep(struct store_reserve *r, bool *news);
+uint32_t store_reserve_refill(struct store_reserve *r, bool *news);
 struct store_space_need {       /* the most space that a commit takes */
     uint64_t bytes;       /* at the end of the file: large records need adjacent pages */
     uint64_t pages_bytes; /* in single pages, which may be reused ones */
@@ -75,7 +75,7 @@ uint64_t store_reserve_step(uint64_t file_system_bytes);
  * `low`. LMDB writes nothing beyond `limit`. */
 uint64_t store_reserve_target(uint64_t used, uint64_t end, uint64_t step, uint64_t limit, bool low);
 /* Adds the space for a record of this size to `need`. Large records have pages of their own. */
-void store_reserve_record(uint64_t key_and_value, uint32_t page, struct store_space_need *need);
+void store_need_add_record(uint64_t key_and_value, uint32_t page, struct store_space_need *need);
 
 enum { STORE_RESERVE_COMMIT_PAGES = 16 }; /* pages that a commit writes besides its records */
 

@@ -135,7 +135,7 @@ static uint64_t scan_highest_batch(const struct store_ring *ring, struct store_r
 /* Collects the content of the next expected batch into `content`. That stays empty if one of the
  * blocks is older, because the batch was then never acknowledged. Returns NULL, or what is
  * wrong. */
-static const char *gather(const struct store_ring *ring, struct store_replay *r,
+static const char *gather_batch(const struct store_ring *ring, struct store_replay *r,
                           struct buf *content)
 {
     uint64_t start = (uint64_t)r->position.page * PAGE_BLOCKS;
@@ -174,7 +174,7 @@ static const char *merge(struct store_replay *r, const struct store_batch *part)
     return why;
 }
 
-static const char *take_hard(struct store_replay *r, struct cursor *c)
+static const char *replay_hard_state(struct store_replay *r, struct cursor *c)
 {
     struct store_batch part = {0};
     struct store_hard_state hard = {0};
@@ -185,7 +185,7 @@ static const char *take_hard(struct store_replay *r, struct cursor *c)
     return why ? why : merge(r, &part);
 }
 
-static const char *take_entry(struct store_replay *r, struct cursor *c, raft_index index)
+static const char *replay_entry(struct store_replay *r, struct cursor *c, raft_index index)
 {
     struct store_entry_view view;
     uint32_t size = cursor_u32(c);
@@ -202,11 +202,11 @@ static const char *take_entry(struct store_replay *r, struct cursor *c, raft_ind
     return why;
 }
 
-static const char *take_batch(struct store_replay *r, const struct buf *content)
+static const char *replay_batch(struct store_replay *r, const struct buf *content)
 {
     struct cursor c = cursor_over(content->data, content->size);
     uint32_t flags = cursor_u32(&c);
-    const char *why = flags == HAS_HARD ? take_hard(r, &c) : NULL;
+    const char *why = flags == HAS_HARD ? replay_hard_state(r, &c) : NULL;
     raft_index first = cursor_u64(&c);
     uint32_t count = cursor_u32(&c);
 
@@ -214,7 +214,7 @@ static const char *take_batch(struct store_replay *r, const struct buf *content)
         return "the head of a batch is not valid";
     }
     for (uint32_t i = 0; !why && i < count; i++) {
-        why = take_entry(r, &c, first + i);
+        why = replay_entry(r, &c, first + i);
     }
     r->position.number++;
     r->position.page =
@@ -232,8 +232,8 @@ const char *store_ring_replay(const struct store_ring *ring, struct store_replay
     }
     do {
         content.size = 0;
-        why = gather(ring, r, &content);
-        why = why || content.size == 0 ? why : take_batch(r, &content);
+        why = gather_batch(ring, r, &content);
+        why = why || content.size == 0 ? why : replay_batch(r, &content);
     } while (!why && content.size > 0);
     buf_done(&content);
     if (why) {

@@ -137,7 +137,7 @@ static int put_base(const struct store_env *env, MDB_txn *txn, const struct raft
     return rc;
 }
 
-static int forget(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_cursor *cursor,
+static int trim_log(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_cursor *cursor,
                   const struct store_batch *batch)
 {
     MDB_val key;
@@ -147,7 +147,7 @@ static int forget(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_cu
     return rc ? rc : put_base(env, txn, batch->base);
 }
 
-static int replace(const struct store_env *env, MDB_txn *txn, MDB_cursor *cursor,
+static int replace_entries(const struct store_env *env, MDB_txn *txn, MDB_cursor *cursor,
                    const struct store_batch *batch)
 {
     struct raft_point base;
@@ -174,10 +174,10 @@ int store_rlog_write(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
         return rc;
     }
     if (batch->base) {
-        rc = forget(env, txn, dbi, cursor, batch);
+        rc = trim_log(env, txn, dbi, cursor, batch);
     }
     if (rc == 0 && batch->first != 0) {
-        rc = replace(env, txn, cursor, batch);
+        rc = replace_entries(env, txn, cursor, batch);
     }
     mdb_cursor_close(cursor);
     return rc;
@@ -245,7 +245,7 @@ struct store_log_walk store_walk_after(const struct raft_point *base, raft_term 
 
 /* Checks the index, term and chain value of `entry` against the previous entry, and advances.
  * Returns NULL, or why it is not the next entry of this log. */
-static const char *walk_on(struct store_log_walk *w, const struct raft_entry *entry)
+static const char *verify_next_entry(struct store_log_walk *w, const struct raft_entry *entry)
 {
     if (entry->index != w->next) {
         return "the entry is missing";
@@ -266,7 +266,7 @@ static const char *walk_on(struct store_log_walk *w, const struct raft_entry *en
     return NULL;
 }
 
-const char *store_walk_take(struct store_log_walk *w, raft_index index, struct cursor record,
+const char *store_walk_verify_next(struct store_log_walk *w, raft_index index, struct cursor record,
                             struct raft_entry *out)
 {
     struct store_entry_view view;
@@ -279,7 +279,7 @@ const char *store_walk_take(struct store_log_walk *w, raft_index index, struct c
         return why;
     }
     *out = store_record_entry(w->next, &view);
-    why = walk_on(w, out);
+    why = verify_next_entry(w, out);
     if (why) {
         blob_unref(out->data);
     }
@@ -327,7 +327,7 @@ static int verify_all(struct store_reader *r, const struct store_verify_basis *t
          rc = mdb_cursor_get(r->cursor, &key, &value, MDB_NEXT)) {
         struct raft_entry entry;
         const char *why =
-            store_walk_take(w, index_of(&key), cursor_over(value.mv_data, value.mv_size), &entry);
+            store_walk_verify_next(w, index_of(&key), cursor_over(value.mv_data, value.mv_size), &entry);
         if (why) {
             return bad_entry(r, trust, w->next, why);
         }
@@ -360,7 +360,7 @@ int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *t
     int code = verify_all(r, trust, &walk, cb, arg);
     store_reader_end(r);
     for (uint32_t i = 0; code == 0 && i < trust->tail.entries_count; i++) {
-        const char *why = walk_on(&walk, &trust->tail.entries[i]);
+        const char *why = verify_next_entry(&walk, &trust->tail.entries[i]);
 
         code = why ? bad_entry(r, trust, walk.next, why) : cb(arg, &trust->tail.entries[i]);
     }

@@ -29,7 +29,7 @@ static int put_rows(const struct store_rows *r, MDB_txn *txn,
     const MDB_dbi dbi = checkpoint->is_staged ? r->staged : r->dbi;
     const struct store_tally *tally = checkpoint->is_staged ? NULL : r->tally;
     bool *is_latest = latest_find(checkpoint->rows, checkpoint->rows_count, key_of);
-    int rc = checkpoint->anew ? store_staging_empty(r->env, txn, dbi, dbi) : 0;
+    int rc = checkpoint->replaces_all ? store_staging_empty(r->env, txn, dbi, dbi) : 0;
 
     for (uint32_t i = 0; rc == 0 && i < checkpoint->rows_count; i++) {
         rc = is_latest[i] ? store_row_write(txn, dbi, &checkpoint->rows[i], tally) : 0;
@@ -66,7 +66,7 @@ static int raise_format(const struct store_env *env, MDB_txn *txn, uint32_t form
     }
     identity.format = format;
     store_record_put_identity(&identity, record);
-    store_record_put_used(RAFTD_VERSION, &used);
+    store_record_put_version(RAFTD_VERSION, &used);
     rc = store_env_put(env, txn, STORE_NAME_USED, used.data, used.size);
     buf_done(&used);
     return rc ? rc : store_env_put(env, txn, STORE_NAME_FMT, record, sizeof record);
@@ -90,7 +90,7 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
         rc = put_rows(r, txn, checkpoint);
     }
     if (checkpoint->is_staged) {
-        return store_env_end(&txn, rc);
+        return store_env_end_txn(&txn, rc);
     }
     if (rc == 0 && checkpoint->format > STORE_FORMAT_MIN) {
         rc = raise_format(r->env, txn, checkpoint->format);
@@ -102,7 +102,7 @@ static int write_checkpoint(const struct store_rows *r, const struct store_check
     if (rc == 0) {
         rc = put_applied(r->env, txn, &checkpoint->applied);
     }
-    return store_env_end(&txn, rc);
+    return store_env_end_txn(&txn, rc);
 }
 
 static int open_staged(struct store_rows *r, unsigned flags)
@@ -115,17 +115,17 @@ static int open_staged(struct store_rows *r, unsigned flags)
 }
 
 /* Writes a checkpoint between two steps of a scrub. */
-static int write_in_turn(struct store_rows *r, const struct store_checkpoint *checkpoint)
+static int write_between_scrub_steps(struct store_rows *r, const struct store_checkpoint *checkpoint)
 {
-    (void)pthread_mutex_lock(&r->turns);
+    (void)pthread_mutex_lock(&r->scrub_mutex);
     int rc = checkpoint->is_staged && !r->staged ? open_staged(r, MDB_CREATE) : 0;
 
     rc = rc ? rc : write_checkpoint(r, checkpoint);
     if (r->tally && !checkpoint->is_staged &&
-        (rc || checkpoint->anew || checkpoint->takes_staged)) {
+        (rc || checkpoint->replaces_all || checkpoint->takes_staged)) {
         r->tally->is_void = true;
     }
-    (void)pthread_mutex_unlock(&r->turns);
+    (void)pthread_mutex_unlock(&r->scrub_mutex);
     return rc;
 }
 
@@ -138,11 +138,11 @@ static struct store_space_need need_of_checkpoint(const struct store_rows *r,
     const uint32_t page = r->env->page;
     uint64_t pages = (uint64_t)checkpoint->rows_count * page;
     uint64_t bytes = atomic_load(&r->bytes);
-    const bool is_snapshot = checkpoint->anew || checkpoint->is_staged || checkpoint->takes_staged;
+    const bool is_snapshot = checkpoint->replaces_all || checkpoint->is_staged || checkpoint->takes_staged;
     const uint64_t copied = is_snapshot ? 0 : min_u64(pages, bytes);
     const uint64_t freed = !is_snapshot ? copied
                            : checkpoint->is_staged
-                               ? store_env_used(r->env, r->staged ? r->staged : r->dbi)
+                               ? store_env_used_bytes(r->env, r->staged ? r->staged : r->dbi)
                                : bytes;
     /* The list of free pages has eight bytes for each page. */
     struct store_space_need need = {.bytes =
@@ -152,11 +152,11 @@ static struct store_space_need need_of_checkpoint(const struct store_rows *r,
     if (checkpoint->is_staged && checkpoint->rows_count > 0) {
         need.bytes *= 3; /* leaves the space to delete the staged rows, and for one more commit */
     }
-    store_reserve_record(checkpoint->summary.left, page, &need);
+    store_need_add_record(checkpoint->summary.left, page, &need);
     for (uint32_t i = 0; i < checkpoint->rows_count; i++) {
         const struct store_row *row = &checkpoint->rows[i];
         if (!row->deleted) {
-            store_reserve_record(store_row_size(row), page, &need);
+            store_need_add_record(store_row_size(row), page, &need);
         }
     }
     return need;
@@ -165,7 +165,7 @@ static struct store_space_need need_of_checkpoint(const struct store_rows *r,
 /* Writes one checkpoint, as the job of the state thread. A failed write ends the process, because
  * the disk's content is then unknown. A full map or disk only returns an error: nothing has
  * changed, and the log still has the entries of these rows. */
-static int run(void *arg, const void *job)
+static int run_checkpoint_job(void *arg, const void *job)
 {
     struct store_rows *r = arg;
     const struct store_checkpoint *checkpoint = job;
@@ -175,12 +175,12 @@ static int run(void *arg, const void *job)
     if (!store_reserve_covers(&r->reserve, &need, &news)) {
         return -RD_EDISK_FULL; /* keep_space() runs next and reports it */
     }
-    int rc = write_in_turn(r, checkpoint);
-    atomic_store(&r->bytes, store_env_used(r->env, r->dbi));
+    int rc = write_between_scrub_steps(r, checkpoint);
+    atomic_store(&r->bytes, store_env_used_bytes(r->env, r->dbi));
     const char *what = rc == MDB_MAP_FULL
                            ? "the state does not fit into map_size; it stays in the log only"
                            : "the state cannot be written, raftd ends";
-    const int code = store_fault_of_commit(what, r->env->path, rc);
+    const int code = store_fault_check_commit(what, r->env->path, rc);
 
     r->pool_bytes = max_u64(r->pool_bytes, need.bytes + need.pages_bytes);
     /* otherwise the next part reuses the pool */
@@ -200,21 +200,21 @@ static uint32_t keep_space(void *arg, bool *news)
     if (r->log_reserve && atomic_load(&r->reserve.low)) {
         (void)store_reserve_measure_free(r->log_reserve);
     }
-    return store_reserve_keep(&r->reserve, news);
+    return store_reserve_refill(&r->reserve, news);
 }
 
 /* ---- Loop thread ---- */
 
 int store_rows_init(struct store_rows *r, const struct store_env *env)
 {
-    *r = (struct store_rows){.env = env, .turns = PTHREAD_MUTEX_INITIALIZER};
+    *r = (struct store_rows){.env = env, .scrub_mutex = PTHREAD_MUTEX_INITIALIZER};
     store_reserve_init(&r->reserve, env);
     int rc = store_env_open_database(env->mdb, STORE_NAME_ROWS, MDB_CREATE, &r->dbi);
     if (rc != 0) {
         return store_fault_report("the state cannot be opened", env->path, rc);
     }
-    atomic_store(&r->bytes, store_env_used(env, r->dbi));
-    int code = store_worker_init(&r->worker, "raftd-state", env->path, run, keep_space, r);
+    atomic_store(&r->bytes, store_env_used_bytes(env, r->dbi));
+    int code = store_worker_init(&r->worker, "raftd-state", env->path, run_checkpoint_job, keep_space, r);
     if (code != 0) {
         log_error("store", "the state thread cannot be prepared", LOG_ERR(code));
     }
@@ -223,7 +223,7 @@ int store_rows_init(struct store_rows *r, const struct store_env *env)
 
 void store_rows_drop_staged(struct store_rows *r)
 {
-    const struct store_checkpoint none = {.is_staged = true, .anew = true};
+    const struct store_checkpoint none = {.is_staged = true, .replaces_all = true};
     MDB_txn *txn;
 
     if (open_staged(r, 0) != 0 || mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &txn) != 0) {
@@ -231,7 +231,7 @@ void store_rows_drop_staged(struct store_rows *r)
     }
     const uint64_t bytes = store_env_bytes(txn, r->staged);
     mdb_txn_abort(txn);
-    if (bytes > 0 && run(r, &none) == 0) {
+    if (bytes > 0 && run_checkpoint_job(r, &none) == 0) {
         log_notice("store", "deleted the rows of an incomplete snapshot", LOG_U64("bytes", bytes));
     }
 }
@@ -246,7 +246,7 @@ int store_rows_open_read_only(struct store_rows *r, const struct store_env *env)
     return rc ? store_fault_report("the state cannot be opened", env->path, rc) : 0;
 }
 
-int store_rows_offline(const struct store_env *env, const struct store_checkpoint *checkpoint)
+int store_rows_write_offline(const struct store_env *env, const struct store_checkpoint *checkpoint)
 {
     struct store_rows r;
     int code = store_rows_init(&r, env);

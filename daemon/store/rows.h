@@ -24,10 +24,10 @@ struct store_rows {
     struct store_reserve reserve;
     struct store_reserve *log_reserve;  /* has the free space that the node shows; may be NULL */
     struct store_checkpoint checkpoint; /* being written */
-    _Atomic uint64_t bytes;             /* store_env_used(), as of the last result or later */
+    _Atomic uint64_t bytes;             /* store_env_used_bytes(), as of the last result or later */
     uint64_t pool_bytes;                /* for the next store_dirty_pages_free() */
-    pthread_mutex_t turns;              /* held for a checkpoint, or for a step of a scrub */
-    struct store_tally *tally;          /* of the scrub under way, or NULL; guarded by `turns` */
+    pthread_mutex_t scrub_mutex;              /* held for a checkpoint, or for a step of a scrub */
+    struct store_tally *tally;          /* of the scrub under way, or NULL; guarded by `scrub_mutex` */
 };
 
 /* Opens the database of rows, creating it if necessary, and prepares the state thread. Returns 0,
@@ -44,7 +44,7 @@ int store_rows_open_read_only(struct store_rows *r, const struct store_env *env)
 
 /* Writes a checkpoint on the calling thread, for commands on a directory that no raftd uses.
  * Returns 0, or a negative code after logging the error. */
-int store_rows_offline(const struct store_env *env, const struct store_checkpoint *checkpoint);
+int store_rows_write_offline(const struct store_env *env, const struct store_checkpoint *checkpoint);
 
 /* Reads the log position that the rows reflect in this transaction; its index is 0 if there are no
  * rows. The caller gets a reference. Returns 0, or a negative code after logging the error. */

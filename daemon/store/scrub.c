@@ -80,7 +80,7 @@ static const char *check_entry(void *scrub, struct cursor key, struct cursor val
         return "a key has an impossible size";
     }
     memcpy(&index, key.data, sizeof index);
-    const char *why = store_walk_take(&s->walk, index, value, &entry);
+    const char *why = store_walk_verify_next(&s->walk, index, value, &entry);
     if (why) {
         s->suspect = (struct store_bad_entry){.index = max_u64(index, s->walk.next), .why = why};
         resume_walk(s, s->suspect.index);
@@ -308,9 +308,9 @@ static bool step(struct store_scrub *s, struct store_finding *out)
     if (s->file != STORE_SCRUB_STATE) {
         return s->file == STORE_SCRUB_LOG ? step_in_log(s, out) : step_in_journal(s, out);
     }
-    (void)pthread_mutex_lock(&s->rows->turns);
+    (void)pthread_mutex_lock(&s->rows->scrub_mutex);
     const bool is_over = step_in_state(s, out);
-    (void)pthread_mutex_unlock(&s->rows->turns);
+    (void)pthread_mutex_unlock(&s->rows->scrub_mutex);
     if (is_over && s->bad.index) {
         evaluate_bad_entry(s, out);
     }

@@ -87,7 +87,7 @@ int store_open(const struct store_config *config, struct store **out, struct sto
     struct store *s = mem_zalloc(sizeof *s);
 
     rd_assert(config->id != 0 && config->data_dir && config->version);
-    store_fault_guard(config->data_dir);
+    store_fault_catch_sigbus(config->data_dir);
     int code = store_files_open(config, &s->files, &c);
     if (code != 0) {
         mem_free(s);
@@ -115,7 +115,7 @@ int store_open(const struct store_config *config, struct store **out, struct sto
     return 0;
 }
 
-void store_leave_history(struct store *s, struct buf *history)
+void store_save_history_at_close(struct store *s, struct buf *history)
 {
     s->history = *history;
     *history = (struct buf)BUF_INIT;
@@ -226,7 +226,7 @@ int store_completed(struct store *s, uint64_t *seq)
 
 const struct store_finding *store_batch_finding(const struct store *s)
 {
-    rd_assert(s->committer.way == STORE_NO_BATCH);
+    rd_assert(s->committer.route == STORE_NO_BATCH);
     return &s->committer.presence.names;
 }
 
@@ -307,11 +307,11 @@ raft_index store_scrub_entry_to_drop(struct store *s)
     return bad->index;
 }
 
-uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,
+uint32_t store_load_entries(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,
                     struct raft_entry *out)
 {
     struct store *s = arg;
-    raft_index end = store_committer_first(&s->committer);
+    raft_index end = store_committer_first_in_tail(&s->committer);
     const struct raft_entry *entry;
     uint32_t count = 0;
     uint64_t bytes = 0;

@@ -90,7 +90,7 @@ int store_event_fd(const struct store *s);
 
 /* Hands the history of keys to the store, which takes ownership of the bytes. store_close() writes
  * them last, when everything else is durable (saved_history.h). */
-void store_leave_history(struct store *s, struct buf *history);
+void store_save_history_at_close(struct store *s, struct buf *history);
 /* false if there is none */
 bool store_read_history(const struct store *s, size_t size_max, struct buf *out);
 void store_remove_history(const struct store *s);
@@ -162,8 +162,8 @@ static inline uint32_t store_format_for(unsigned level)
 
 struct store_checkpoint {
     uint32_t format; /* the format that the rows need, from store_format_for() */
-    bool anew;       /* these are all rows: delete the old ones */
-    /* The rows are a part of a snapshot. They and `anew` change only the staged rows, which a restart
+    bool replaces_all;       /* these are all rows: delete the old ones */
+    /* The rows are a part of a snapshot. They and `replaces_all` change only the staged rows, which a restart
      * deletes, and the other fields are not used. */
     bool is_staged;
     bool takes_staged; /* first, the staged rows replace the old ones */
@@ -201,7 +201,7 @@ void store_snapshot_close(struct store_snapshot *snapshot);
 /* Reads entries of completed batches, from LMDB and the tails, on the loop thread. It can be
  * used as raft_load_cb; `arg` is the store. If an entry is damaged, the process ends with status
  * 81, and the next start decides what to do. */
-uint32_t store_load(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,
+uint32_t store_load_entries(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,
                     struct raft_entry *out);
 
 /* ---- Checks while raftd runs. They wait for the disk, so each needs a thread of its own ---- */

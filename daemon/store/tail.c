@@ -4,14 +4,14 @@
 
 #include "base/check.h"
 
-bool store_tail_decides(const struct store_tail *t, raft_index index)
+bool store_tail_supersedes(const struct store_tail *t, raft_index index)
 {
     return t->first != 0 && t->first <= index;
 }
 
 const struct raft_entry *store_tail_entry(const struct store_tail *t, raft_index index)
 {
-    return store_tail_decides(t, index) && index - t->first < t->count
+    return store_tail_supersedes(t, index) && index - t->first < t->count
                ? &t->entries[index - t->first]
                : NULL;
 }
@@ -45,7 +45,7 @@ static void trim(struct store_tail *t, const struct raft_point *base)
         t->count -= dropped;
         memmove(t->entries, t->entries + dropped, t->count * sizeof *t->entries);
     }
-    t->first = store_tail_decides(t, base->index) ? base->index + 1 : t->first;
+    t->first = store_tail_supersedes(t, base->index) ? base->index + 1 : t->first;
 }
 
 void store_tail_add(struct store_tail *t, const struct store_batch *batch)
@@ -61,7 +61,7 @@ void store_tail_add(struct store_tail *t, const struct store_batch *batch)
     }
     if (batch->first) {
         cut_from(t, batch->first);
-        t->first = store_tail_decides(t, batch->first) ? t->first : batch->first;
+        t->first = store_tail_supersedes(t, batch->first) ? t->first : batch->first;
     }
     for (uint32_t i = 0; i < batch->entries_count; i++) {
         t->entries = mem_grow(t->entries, t->count, &t->capacity, sizeof *t->entries);

@@ -34,7 +34,7 @@ raft_id store_unfinished_node(const struct store_dir *dir, const char *what)
 
 /* Syncs the data directory after a change of its names, unless that change failed with the errno
  * `error`. Returns 0, or a negative code after logging either failure. */
-static int synced(const struct store_dir *dir, int error)
+static int sync_after_change(const struct store_dir *dir, int error)
 {
     if (!error && fsync(dir->fd) != 0) {
         error = errno;
@@ -48,19 +48,19 @@ int store_unfinished_begin(const struct store_dir *dir, const char *what, raft_i
 
     (void)snprintf(text, sizeof text, "%s %" PRIu32, what, node);
     if (unlinkat(dir->fd, STORE_UNFINISHED_NAME, 0) != 0 && errno != ENOENT) {
-        return synced(dir, errno);
+        return sync_after_change(dir, errno);
     }
     if (symlinkat(text, dir->fd, STORE_UNFINISHED_NAME) != 0) {
         /* Here EPERM means that the file system has no symbolic links. */
         return store_fault_report("a symbolic link cannot be made in the data directory", dir->path,
                                   errno == EPERM ? EOPNOTSUPP : errno);
     }
-    return synced(dir, 0);
+    return sync_after_change(dir, 0);
 }
 
 int store_unfinished_end(const struct store_dir *dir)
 {
-    return synced(dir, unlinkat(dir->fd, STORE_UNFINISHED_NAME, 0) == 0 ? 0 : errno);
+    return sync_after_change(dir, unlinkat(dir->fd, STORE_UNFINISHED_NAME, 0) == 0 ? 0 : errno);
 }
 
 static int remove_files(DIR *stream)
@@ -95,5 +95,5 @@ static int remove_all(const struct store_dir *dir, const char *name)
 
 int store_unfinished_remove_env(const struct store_dir *dir, const char *name)
 {
-    return synced(dir, remove_all(dir, name));
+    return sync_after_change(dir, remove_all(dir, name));
 }

@@ -23,7 +23,7 @@ static void signal_loop(const struct store_worker *w)
     rd_assert(write(w->event_fd, &one, sizeof one) == (ssize_t)sizeof one);
 }
 
-static void poke(struct store_worker *w, bool news)
+static void notify_if_news(struct store_worker *w, bool news)
 {
     if (news && !w->poked) {
         w->poked = true;
@@ -45,7 +45,7 @@ static void run_upkeep(struct store_worker *w)
     uint32_t upkeep_in_ms = w->upkeep(w->arg, &news);
     (void)pthread_mutex_lock(&w->mutex);
     w->upkeep_in_ms = upkeep_in_ms;
-    poke(w, news);
+    notify_if_news(w, news);
 }
 
 static void run_job(struct store_worker *w)
@@ -112,7 +112,7 @@ static void *worker_main(void *arg)
 bool store_worker_pause(struct store_worker *w, uint32_t ms, bool news)
 {
     (void)pthread_mutex_lock(&w->mutex);
-    poke(w, news);
+    notify_if_news(w, news);
     if (!w->finishing) {
         (void)wait_for_wake(w, ms);
     }

@@ -46,14 +46,14 @@ static int write_commit(const struct store_env *env, MDB_dbi dbi, const struct s
     MDB_txn *txn;
     int rc = store_env_begin_write(env->mdb, &txn);
 
-    return rc ? rc : store_env_end(&txn, store_writer_put(env, txn, dbi, commit));
+    return rc ? rc : store_env_end_txn(&txn, store_writer_put(env, txn, dbi, commit));
 }
 
-void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
+void store_writer_add_need(const struct store_writer *w, const struct store_batch *batch,
                        struct store_space_need *need)
 {
     for (uint32_t i = 0; i < batch->entries_count; i++) {
-        store_reserve_record(store_record_entry_size(&batch->entries[i]), w->env->page, need);
+        store_need_add_record(store_record_entry_size(&batch->entries[i]), w->env->page, need);
     }
 }
 
@@ -62,8 +62,8 @@ static struct store_space_need need_of_commit(const struct store_writer *w,
 {
     struct store_space_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * w->env->page};
 
-    store_writer_need(w, &commit->tail, &need);
-    store_writer_need(w, &commit->batch, &need);
+    store_writer_add_need(w, &commit->tail, &need);
+    store_writer_add_need(w, &commit->batch, &need);
     return need;
 }
 
@@ -85,7 +85,7 @@ static bool wait_for_space(struct store_writer *w, const struct store_commit *co
     return true;
 }
 
-static int run(void *arg, const void *job)
+static int run_commit_job(void *arg, const void *job)
 {
     struct store_writer *w = arg;
     const struct store_commit *commit = job;
@@ -95,20 +95,20 @@ static int run(void *arg, const void *job)
     if (!wait_for_space(w, commit, &need)) {
         return -RD_EDISK_FULL;
     }
-    int code = store_fault_of_commit("the log cannot be written, raftd ends", w->env->path,
+    int code = store_fault_check_commit("the log cannot be written, raftd ends", w->env->path,
                                      write_commit(w->env, w->dbi, commit));
     if (commit->presence) {
         store_presence_check_names(commit->presence);
     }
     atomic_store(&w->available_bytes, store_reserve_available(&w->reserve));
-    atomic_store(&w->bytes, store_env_used(w->env, w->dbi));
+    atomic_store(&w->bytes, store_env_used_bytes(w->env, w->dbi));
     store_dirty_pages_free(w->env, need.bytes + need.pages_bytes);
     return code;
 }
 
 static uint32_t keep_space(struct store_writer *w, bool *news)
 {
-    uint32_t again_ms = store_reserve_keep(&w->reserve, news);
+    uint32_t again_ms = store_reserve_refill(&w->reserve, news);
 
     atomic_store(&w->available_bytes, store_reserve_available(&w->reserve));
     return again_ms;
@@ -129,15 +129,15 @@ static uint32_t watch_space(void *arg, bool *news)
 int store_writer_init(struct store_writer *w, const struct store_env *env, MDB_dbi dbi)
 {
     *w = (struct store_writer){
-        .env = env, .dbi = dbi, .needs_reserve = true, .bytes = store_env_used(env, dbi)};
+        .env = env, .dbi = dbi, .needs_reserve = true, .bytes = store_env_used_bytes(env, dbi)};
     store_reserve_init(&w->reserve, env);
     (void)store_reserve_measure_free(&w->reserve);
-    return store_worker_init(&w->worker, "raftd-log", env->path, run, watch_space, w);
+    return store_worker_init(&w->worker, "raftd-log", env->path, run_commit_job, watch_space, w);
 }
 
-int store_writer_now(struct store_writer *w, const struct store_commit *commit)
+int store_writer_write_now(struct store_writer *w, const struct store_commit *commit)
 {
-    return run(w, commit);
+    return run_commit_job(w, commit);
 }
 
 bool store_writer_reserve_now(struct store_writer *w)
@@ -147,7 +147,7 @@ bool store_writer_reserve_now(struct store_writer *w)
     return keep_space(w, &news) == 0;
 }
 
-int store_writer_offline(const struct store_env *env, MDB_dbi dbi,
+int store_writer_write_offline(const struct store_env *env, MDB_dbi dbi,
                          const struct store_commit *commit)
 {
     int rc = write_commit(env, dbi, commit);

@@ -28,7 +28,7 @@ struct store_writer {
     struct store_commit commit; /* being written */
     bool needs_reserve;         /* since the last commit, the reserve has not been filled up */
     _Atomic uint64_t available_bytes;
-    _Atomic uint64_t bytes; /* store_env_used(), as of the last result or later */
+    _Atomic uint64_t bytes; /* store_env_used_bytes(), as of the last result or later */
 };
 
 int store_writer_init(struct store_writer *w, const struct store_env *env,
@@ -36,7 +36,7 @@ int store_writer_init(struct store_writer *w, const struct store_env *env,
 
 /* These write a commit, and fill the space reservation, on the calling thread. Use them only before
  * the log thread runs. */
-int store_writer_now(struct store_writer *w,
+int store_writer_write_now(struct store_writer *w,
                      const struct store_commit *commit); /* returns 0 or a negative code */
 bool store_writer_reserve_now(struct store_writer *w);   /* false: the reserve is low */
 
@@ -45,7 +45,7 @@ int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
                      const struct store_commit *commit);
 /* Writes a commit on the calling thread, for commands on a directory that no raftd uses. Returns 0,
  * or a negative code after logging the error. */
-int store_writer_offline(const struct store_env *env, MDB_dbi dbi,
+int store_writer_write_offline(const struct store_env *env, MDB_dbi dbi,
                          const struct store_commit *commit);
 
 /* Hands a commit to the log thread. The worker's result is 0, or says why nothing was written:
@@ -54,7 +54,7 @@ int store_writer_offline(const struct store_env *env, MDB_dbi dbi,
 void store_writer_submit(struct store_writer *w, const struct store_commit *commit);
 
 /* Adds the disk space for the batch's entries to `need`. */
-void store_writer_need(const struct store_writer *w, const struct store_batch *batch,
+void store_writer_add_need(const struct store_writer *w, const struct store_batch *batch,
                        struct store_space_need *need);
 /* Returns the reserved bytes available for new entries (store_reserve_available()), as of the last
  * result or later. */

@@ -11,7 +11,7 @@
 enum {
     END_MS = 2000,     /* for the checker to kill the last check */
     FIRST_MS = 500,    /* a standby joins the queue after this time, even without a result */
-    AGAIN_MS = 1000,   /* between two starts of a standby's checker */
+    RESTART_MS = 1000,   /* between two starts of a standby's checker */
     REFUSAL_MS = 3000, /* for a planned move to see why --ready has failed, also on slow disks */
     /* The default of --check-start for a lock that follows the leader. No member leads while the
      * applications stop for a handover, so it is longer than their grace period. */
@@ -26,7 +26,7 @@ static const struct cause not_run = {.code = CAUSE_CHECK_NOT_RUN};
 static int start_checker(struct check *c, const struct resource_context *context)
 {
     c->task.ctl = context->ctl;
-    c->task.how = &context->how;
+    c->task.how = &context->spawn;
     c->started_at = mono_now_ms();
     c->asked_at = 0;
     const int code = subprocess_start(&c->checker, checker_run, &c->task);
@@ -40,7 +40,7 @@ static int start_checker(struct check *c, const struct resource_context *context
 
 /* Discards the checker's reports, and kills it if it is overdue. Returns true once the checker has
  * ended. */
-static bool await_end(struct check *c)
+static bool reap_checker(struct check *c)
 {
     struct checker_report ignored;
     int code;
@@ -54,9 +54,9 @@ static bool await_end(struct check *c)
     return !c->checker.pid;
 }
 
-static void dismiss(struct check *c)
+static void dismiss_checker(struct check *c)
 {
-    subprocess_dismiss(&c->checker);
+    subprocess_ask_to_exit(&c->checker);
     c->resource.fds[0] = c->checker.pid ? c->checker.socket : -1;
 }
 
@@ -64,14 +64,14 @@ static void replace_checker(struct check *c)
 {
     c->is_due = true;
     c->is_outdated = c->checker.pid != 0;
-    subprocess_dismiss(&c->checker);
+    subprocess_ask_to_exit(&c->checker);
 }
 
 /* Returns true while an outdated checker is still ending. Its results are discarded, and the next
  * checker starts only after it. */
 static bool is_ending(struct check *c)
 {
-    c->is_outdated = c->is_outdated && !await_end(c);
+    c->is_outdated = c->is_outdated && !reap_checker(c);
     return c->is_outdated;
 }
 
@@ -80,7 +80,7 @@ static void stop(struct resource *r, struct resource_context *context)
     struct check *c = r->self;
 
     (void)context;
-    dismiss(c);
+    dismiss_checker(c);
     r->due = ctl_deadline(c->checker.pid ? END_MS : 0);
 }
 
@@ -131,7 +131,7 @@ static void notify_checker_of_start(struct check *c, const struct resource_conte
 
 static void end_checks(struct check *c)
 {
-    subprocess_dismiss(&c->checker);
+    subprocess_ask_to_exit(&c->checker);
     c->resource.fds[0] = -1;
 }
 
@@ -152,7 +152,7 @@ static void follow_pause(struct resource *r, struct resource_context *context)
     c->task.has_passed = false;
 }
 
-static void take_report(struct check *c, const struct resource_context *context)
+static void handle_checker_report(struct check *c, const struct resource_context *context)
 {
     struct resource *r = &c->resource;
     struct checker_report report;
@@ -165,22 +165,22 @@ static void take_report(struct check *c, const struct resource_context *context)
     if (code > 0 && (!c->notified_starts || report.began < c->started_at)) { /* from before a pause */
         return;
     }
-    if (code > 0 && report.news == CHECKER_PASSED) {
+    if (code > 0 && report.result == CHECKER_PASSED) {
         c->task.has_passed = true;
         (void)resource_report(r, EVENT_UP);
     } else if (code) {
-        const bool ails = code > 0 && (report.news == CHECKER_AILS || c->task.keeps_daemons);
+        const bool is_recoverable = code > 0 && (report.result == CHECKER_NOT_PASSED || c->task.keeps_daemons);
 
         (void)ctl_fail(&r->error, -RD_ENOT_READY, "%s", code > 0 ? report.why : has_died);
-        struct trouble *trouble = resource_report_error(r, ails ? EVENT_AILS : EVENT_FAILED);
+        struct trouble *trouble = resource_report_error(r, is_recoverable ? EVENT_CHECK_FAILED : EVENT_FAILED);
         trouble->is_routine = true;
         trouble->ending = ENDING_CHECK_FAILED;
-        trouble->public_why = PUBLIC_WHY_CHECK;
+        trouble->public_reason = PUBLIC_WHY_CHECK;
         trouble->failing_ms = code > 0 ? report.failing_ms : 0;
         resource_report_cause(r, code > 0 ? &report.cause : &not_run);
-        if (ails) {
+        if (is_recoverable) {
             r->report.began = report.began;
-            r->report.has_failed = report.news == CHECKER_FAILED;
+            r->report.has_failed = report.result == CHECKER_FAILED;
             c->task.has_passed = false;
         } else {
             end_checks(c);
@@ -195,7 +195,7 @@ static void turn(struct resource *r, struct resource_context *context)
     struct check *c = r->self;
 
     if (r->due != UINT64_MAX) {
-        if (await_end(c)) {
+        if (reap_checker(c)) {
             (void)resource_report(r, EVENT_DOWN);
         }
         return;
@@ -208,7 +208,7 @@ static void turn(struct resource *r, struct resource_context *context)
         begin_checks(c, context);
     }
     if (r->fds[0] >= 0 && !c->is_due && !r->has_report) {
-        take_report(c, context);
+        handle_checker_report(c, context);
     }
 }
 
@@ -216,17 +216,17 @@ static void turn(struct resource *r, struct resource_context *context)
 
 static void fail_standby(struct check *c, const char *why)
 {
-    c->last = (struct checker_report){.news = CHECKER_AILS, .began = c->started_at};
+    c->last = (struct checker_report){.result = CHECKER_NOT_PASSED, .began = c->started_at};
     (void)snprintf(c->last.why, sizeof c->last.why, "%.500s", why);
 }
 
 /* Records the result of a standby's check. A failed run for a planned move is kept for a while,
  * because a later run that passes is no answer to that move (A10). */
-static void take_result(struct check *c, const struct checker_report *report)
+static void record_standby_result(struct check *c, const struct checker_report *report)
 {
-    if (report->move_began > c->last.move_began && report->news != CHECKER_PASSED) {
-        c->refusal = *report;
-        c->refuses_until = mono_now_ms() + REFUSAL_MS;
+    if (report->move_began > c->last.move_began && report->result != CHECKER_PASSED) {
+        c->failed_move_check = *report;
+        c->failed_move_until = mono_now_ms() + REFUSAL_MS;
     }
     c->last = *report;
 }
@@ -236,17 +236,17 @@ static void follow_checker(struct check *c, const struct resource_context *conte
     struct checker_report report;
     int code = 0;
 
-    if (!c->checker.pid && (c->is_due || mono_now_ms() >= c->started_at + AGAIN_MS)) {
+    if (!c->checker.pid && (c->is_due || mono_now_ms() >= c->started_at + RESTART_MS)) {
         c->is_due = false;
         if (start_checker(c, context)) {
             fail_standby(c, c->resource.error.message);
         }
     }
     while (c->checker.pid && (code = subprocess_next(&c->checker, &report, sizeof report)) > 0) {
-        take_result(c, &report);
+        record_standby_result(c, &report);
     }
     if (code < 0) {
-        (void)await_end(c);
+        (void)reap_checker(c);
         fail_standby(c, has_died);
     }
 }
@@ -296,9 +296,9 @@ static struct fitness evaluate_fitness(struct resource *r, struct resource_conte
         c->last = (struct checker_report){0};
         return (struct fitness){.status = FITNESS_FIT};
     }
-    const struct checker_report *counts = mono_now_ms() < c->refuses_until ? &c->refusal : &c->last;
+    const struct checker_report *counts = mono_now_ms() < c->failed_move_until ? &c->failed_move_check : &c->last;
     const struct fitness result =
-        resource_fitness(counts->began && counts->news == CHECKER_PASSED, counts->why,
+        resource_fitness(counts->began && counts->result == CHECKER_PASSED, counts->why,
                          c->task.mode == CHECKER_OF_READINESS ? "--ready fails" : PUBLIC_WHY_CHECK);
     const bool is_unknown = result.status == FITNESS_UNKNOWN;
 
@@ -325,7 +325,7 @@ static void start_standby(struct resource *r, struct resource_context *context)
     struct check *c = r->self;
 
     (void)context;
-    dismiss(c);
+    dismiss_checker(c);
     c->last = (struct checker_report){0};
     c->started_at = 0;
     (void)resource_report(r, EVENT_UP);
@@ -334,7 +334,7 @@ static void start_standby(struct resource *r, struct resource_context *context)
 static void turn_standby(struct resource *r, struct resource_context *context)
 {
     (void)context;
-    if (await_end(r->self) && r->due != UINT64_MAX) {
+    if (reap_checker(r->self) && r->due != UINT64_MAX) {
         (void)resource_report(r, EVENT_DOWN);
     }
 }
@@ -361,7 +361,7 @@ bool check_follows_leader(const struct invocation *inv)
 /* Adjusts the rules for a lock that follows the leader. The candidate on the new leader requests
  * the lock by itself, so a holder that does not lead reports a failure only if that has not
  * happened within --check-start. */
-static void allow_for_hand_over(struct check_rules *rules, const struct invocation *inv)
+static void allow_for_handover(struct check_rules *rules, const struct invocation *inv)
 {
     const uint64_t allowed_ms = options_number(inv, OPT_CHECK_START, FOLLOW_MS);
 
@@ -420,13 +420,13 @@ int check_open(struct check *c, enum checker_mode mode, const struct invocation 
         if (inv->set[id] && !inv->set[OPT_CHECK] && !inv->set[settings[i].other_user]) {
             (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a check. Add --check CMD",
                            ctl_options[id].name);
-            return lock_file_blame(inv, inv->line[id], e);
+            return lock_file_locate_error(inv, inv->line[id], e);
         }
         *settings[i].value = options_number(inv, id, *settings[i].value);
     }
     if (mode != CHECKER_OF_READINESS && check_follows_leader(inv)) {
         c->task.follows_leader = true;
-        allow_for_hand_over(&c->task.rules, inv);
+        allow_for_handover(&c->task.rules, inv);
     }
     return 0;
 }

@@ -14,8 +14,8 @@ struct check {
     struct subprocess checker;
     uint64_t notified_starts; /* starts of the program that the checker knows of; 0 while it is idle */
     struct checker_report last;    /* a standby's last result; `began` is 0 before the first */
-    struct checker_report refusal; /* the last failed run for a planned move */
-    mono_ms refuses_until;         /* until this time, that run overrides `last` */
+    struct checker_report failed_move_check; /* the last failed run for a planned move */
+    mono_ms failed_move_until;         /* until this time, that run overrides `last` */
     mono_ms started_at;            /* when the checker, or the checks of a holder, started */
     uint64_t restarts;             /* the context's `restarts` when a checker was last notified */
     uint64_t asked,

@@ -40,7 +40,7 @@ static bool runs_service(const struct invocation *inv, const struct claim_kind *
 
 /* Builds the loop's plan from the options. A `wait_ms` of 0 means a single attempt, for which raftd
  * gets the usual timeout. */
-static struct loop_plan plan_of(const struct ctl *ctl, const struct invocation *inv,
+static struct loop_plan build_plan(const struct ctl *ctl, const struct invocation *inv,
                                 const struct claim_kind *kind, uint64_t wait_ms)
 {
     const uint64_t grace_ms = inv->units.count ? ADMIN_GRACE_DEFAULT_MS : GRACE_MS_DEFAULT;
@@ -67,7 +67,7 @@ static int result_of(int code, struct ctl_error *e)
 
 /* Turns a usage error in `e` into -RD_EINVALID, and returns `code`. This is for errors where the
  * usage text would not help, such as a socket path that is too long. */
-static int without_usage(int code, struct ctl_error *e)
+static int suppress_usage(int code, struct ctl_error *e)
 {
     e->code = code == -RD_EUSAGE ? -RD_EINVALID : e->code;
     return code;
@@ -93,7 +93,7 @@ static int describe_exec(const struct invocation *inv, struct exec_identity *out
 int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct loop_plan plan =
-        plan_of(ctl, inv, &claim_of_leadership, options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
+        build_plan(ctl, inv, &claim_of_leadership, options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
     struct check check;
 
     ctl_never_block();
@@ -109,7 +109,7 @@ int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
         code = loop_run(&plan, e);
     }
     blob_unref(plan.exec.name);
-    return result_of(without_usage(code, e), e);
+    return result_of(suppress_usage(code, e), e);
 }
 
 struct blob *lock_value(const struct invocation *inv, const char *value)
@@ -131,7 +131,7 @@ static int supervise_lock(struct loop_plan *plan, struct ctl_error *e)
 {
     int code = lock_name_read(plan->inv->args[0], &plan->candidate.name, e);
     if (code == 0 && !plan->inv->set[OPT_DRY_RUN]) {
-        code = without_usage(loop_run(plan, e), e);
+        code = suppress_usage(loop_run(plan, e), e);
     }
     blob_unref(plan->candidate.name);
     blob_unref(plan->candidate.value);
@@ -142,7 +142,7 @@ int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resourc
              struct ctl_error *e)
 {
     struct ctl quiet = *ctl;
-    struct loop_plan plan = plan_of(&quiet, inv, &claim_of_lock, 0);
+    struct loop_plan plan = build_plan(&quiet, inv, &claim_of_lock, 0);
 
     quiet.quiet = true;
     loop_plan_add(&plan, record);
@@ -182,22 +182,22 @@ static int check_options(const struct invocation *inv, struct ctl_error *e)
     if (inv->set[idle] && !inv->addresses.count) {
         (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without an address. Add --address IP",
                        ctl_options[idle].name);
-        return lock_file_blame(inv, inv->line[idle], e);
+        return lock_file_locate_error(inv, inv->line[idle], e);
     }
     if (inv->set[of_units] && !inv->units.count) {
         (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a unit. Add --unit",
                        ctl_options[of_units].name);
-        return lock_file_blame(inv, inv->line[of_units], e);
+        return lock_file_locate_error(inv, inv->line[of_units], e);
     }
     if (inv->set[OPT_RESET_AFTER] && reset_check_host("", e)) {
-        return lock_file_blame(inv, inv->line[OPT_RESET_AFTER], e);
+        return lock_file_locate_error(inv, inv->line[OPT_RESET_AFTER], e);
     }
     if (inv->set[OPT_NOTIFY_TIMEOUT] && !inv->set[OPT_NOTIFY]) {
         (void)ctl_fail(e, -RD_EUSAGE, "--notify-timeout has no effect without --notify. Add that");
-        return lock_file_blame(inv, inv->line[OPT_NOTIFY_TIMEOUT], e);
+        return lock_file_locate_error(inv, inv->line[OPT_NOTIFY_TIMEOUT], e);
     }
     if (uplink_fill_preferred(inv, &(struct admin_request){0}, e)) {
-        return lock_file_blame(inv, inv->line[OPT_PREFER], e);
+        return lock_file_locate_error(inv, inv->line[OPT_PREFER], e);
     }
     if (inv->units.count && inv->rest[0]) {
         return ctl_fail(e, -RD_EUSAGE, "--unit takes the place of CMD. Put %s into a unit, too",
@@ -245,12 +245,12 @@ static int open_checks(struct lock_command *h, struct ctl_error *e)
     int code = check_open(&h->ready, CHECKER_OF_READINESS, &h->inv, e);
 
     code = code ? code : check_open(&h->standby, CHECKER_OF_STANDBY, &h->inv, e);
-    return without_usage(code ? code : check_open(&h->check, CHECKER_OF_HOLDER, &h->inv, e), e);
+    return suppress_usage(code ? code : check_open(&h->check, CHECKER_OF_HOLDER, &h->inv, e), e);
 }
 
-static struct loop_plan plan_of_lock(const struct lock_command *h)
+static struct loop_plan build_lock_plan(const struct lock_command *h)
 {
-    return plan_of(&h->ctl, &h->inv, &claim_of_lock,
+    return build_plan(&h->ctl, &h->inv, &claim_of_lock,
                    options_number(&h->inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
 }
 
@@ -259,7 +259,7 @@ static int open_resources(struct lock_command *h, struct ctl_error *e)
     const struct invocation *inv = &h->inv;
     const struct loop_plan *plan = &h->plan;
 
-    h->plan = plan_of_lock(h);
+    h->plan = build_lock_plan(h);
     int code = open_checks(h, e);
     code = code ? code : addresses_open(&h->addresses, inv, plan->settings.ttl_ms, e);
     if (code == 0 && inv->units.count) {
@@ -309,9 +309,9 @@ static uint64_t check_age_ms_of(const struct invocation *inv)
 
 /* Sets the part of the plan that a reload can change from the current options. An unchanged value
  * keeps its blob. */
-static void tune(void *holding)
+static void apply_live_options(void *command)
 {
-    struct lock_command *h = holding;
+    struct lock_command *h = command;
     const struct invocation *inv = &h->inv;
     const bool is_service = inv->set[OPT_LOCK_FILE] || h->service.dir;
     struct candidate_facts *facts = &h->plan.candidate;
@@ -331,17 +331,17 @@ static void tune(void *holding)
         (h->plan.settings.consults ? CANDIDATE_RETESTS : 0U) |
         (h->plan.settings.follows_leader ? CANDIDATE_FOLLOWS_LEADER : 0U) |
         (inv->set[OPT_CHECK] || inv->units.count || inv->set[OPT_ATTACH] ? CANDIDATE_STARTS : 0U);
-    h->plan.settings.grace_ms = plan_of_lock(h).settings.grace_ms;
-    h->plan.settings.planned_grace_ms = plan_of_lock(h).settings.planned_grace_ms;
+    h->plan.settings.grace_ms = build_lock_plan(h).settings.grace_ms;
+    h->plan.settings.planned_grace_ms = build_lock_plan(h).settings.planned_grace_ms;
     h->plan.settings.check_age_ms = check_age_ms_of(inv);
-    h->plan.settings.stays = is_service && !inv->rest[0];
+    h->plan.settings.rejoins_queue = is_service && !inv->rest[0];
 }
 
-static int contend(struct lock_command *h, struct ctl_error *e)
+static int run_lock_loop(struct lock_command *h, struct ctl_error *e)
 {
     h->ctl.socket = h->inv.set[OPT_SOCKET] ? h->inv.text[OPT_SOCKET] : h->ctl.socket;
     h->plan.service = &h->service;
-    tune(h);
+    apply_live_options(h);
     if (h->plan.reload) {
         reload_listen(&h->reload);
     }
@@ -350,7 +350,7 @@ static int contend(struct lock_command *h, struct ctl_error *e)
     return h->plan.reload ? reload_finish(&h->reload, code, e) : code;
 }
 
-static int hold(struct lock_command *h, struct ctl_error *e)
+static int run_with_resources(struct lock_command *h, struct ctl_error *e)
 {
     const struct invocation *inv = &h->inv;
     struct loop_plan *plan = &h->plan;
@@ -361,10 +361,10 @@ static int hold(struct lock_command *h, struct ctl_error *e)
     plan->settings.follows_start = inv->set[OPT_ATTACH];
     describe_setup(h, &plan->candidate);
     if (inv->set[OPT_CLEAN_UP]) {
-        (void)units_parse_hex_id(inv->text[OPT_LEASE], &plan->left.lease);
-        plan->left.revision = inv->number[OPT_FENCE];
+        (void)units_parse_hex_id(inv->text[OPT_LEASE], &plan->orphaned_entry.lease);
+        plan->orphaned_entry.revision = inv->number[OPT_FENCE];
     }
-    return contend(h, e);
+    return run_lock_loop(h, e);
 }
 
 /* ---- The lock file ---- */
@@ -386,7 +386,7 @@ static int read_options(struct lock_command *h, struct ctl_error *e)
     if (h->reload.service && has_long_socket(inv)) {
         (void)ctl_fail(e, -RD_EINVALID, "the path of the socket is too long: %s",
                        inv->text[OPT_SOCKET]);
-        return lock_file_blame(inv, inv->line[OPT_SOCKET], e);
+        return lock_file_locate_error(inv, inv->line[OPT_SOCKET], e);
     }
     return check_options(inv, e);
 }
@@ -396,7 +396,7 @@ static void find_warnings(struct lock_command *h, bool is_for_systemd)
     struct invocation *inv = &h->inv;
 
     for (uint32_t i = 0; i < h->addresses.count; i++) {
-        if (h->addresses.items[i].is_borrowed) {
+        if (h->addresses.items[i].is_from_keepalived) {
             lock_file_warn(inv, OPT_VIP, inv->addresses.line[i],
                            "this host has the address already, so it stays outside the queue. "
                            "Stop and disable keepalived, or whatever else has added it");
@@ -407,23 +407,23 @@ static void find_warnings(struct lock_command *h, bool is_for_systemd)
 
 /* Reads and validates the lock file for a reload, in a process of its own. This is the
  * reader_try_fn of reader.h. */
-static const struct invocation *try_file(void *holding, bool is_asked, struct ctl_error *e)
+static const struct invocation *validate_lock_file(void *command, bool is_asked, struct ctl_error *e)
 {
-    struct lock_command *h = holding;
+    struct lock_command *h = command;
     const struct invocation running = h->inv;
 
     if (read_options(h, e) || open_checks(h, e)) {
         return NULL;
     }
     /* The same TTL, with or without its line, is no change. */
-    if (plan_of_lock(h).settings.ttl_ms == h->plan.settings.ttl_ms) {
+    if (build_lock_plan(h).settings.ttl_ms == h->plan.settings.ttl_ms) {
         h->inv.set[OPT_TTL] = running.set[OPT_TTL];
         h->inv.text[OPT_TTL] = running.text[OPT_TTL];
         h->inv.number[OPT_TTL] = running.number[OPT_TTL];
     }
     h->inv.set[OPT_DRY_RUN] = is_asked;
     /* Without `barrier = none`, this host may be unable to take the lock again. */
-    if (h->reload.mistake[0] || reload_list_changes(&running, &h->inv, KEY_FIXED, NULL) ||
+    if (h->reload.file_error[0] || reload_list_changes(&running, &h->inv, KEY_FIXED, NULL) ||
         (running.set[OPT_BARRIER] && !h->inv.set[OPT_BARRIER])) {
         e->code = open_resources(h, e);
     }
@@ -436,7 +436,7 @@ static const struct invocation *try_file(void *holding, bool is_asked, struct ct
 
 /* Runs the loop outside the queue, because the lock file has an error. Only the socket is taken
  * from the file. */
-static int stay_outside(struct lock_command *h, struct ctl_error *e)
+static int run_outside_queue(struct lock_command *h, struct ctl_error *e)
 {
     const char *socket = has_long_socket(&h->inv) ? NULL : h->inv.text[OPT_SOCKET];
 
@@ -444,10 +444,10 @@ static int stay_outside(struct lock_command *h, struct ctl_error *e)
         .command = h->given.command, .args = {h->given.args[0]}, .rest = h->given.rest};
     h->ctl.socket = socket && socket[0] ? socket : h->ctl.socket;
     h->addresses.count = 0;
-    h->plan = plan_of_lock(h);
+    h->plan = build_lock_plan(h);
     h->plan.reload = &h->reload;
     loop_plan_add(&h->plan, &h->reload.refusal);
-    return contend(h, e);
+    return run_lock_loop(h, e);
 }
 
 /* ---- The command ---- */
@@ -461,19 +461,19 @@ static int clean_up(struct lock_command *h, struct ctl_error *e)
     int code = 0;
     if (service_read_record(&h->service, &h->inv)) {
         code = open_resources(h, e);
-        code = code ? code : hold(h, e);
+        code = code ? code : run_with_resources(h, e);
     }
     reload_socket_remove(h->service.dir);
-    gate_remove(h->service.dir, "record");
+    gate_remove_file(h->service.dir, "record");
     if (!gate_kill(h->service.dir)) {
-        gate_remove(h->service.dir, RESET_FILE);
+        gate_remove_file(h->service.dir, RESET_FILE);
     }
     return code;
 }
 
-static int try_out(struct lock_command *h, struct ctl_error *e)
+static int run_dry_run(struct lock_command *h, struct ctl_error *e)
 {
-    const int code = hold(h, e);
+    const int code = run_with_resources(h, e);
 
     if (code) {
         return code;
@@ -484,7 +484,7 @@ static int try_out(struct lock_command *h, struct ctl_error *e)
 
 /* Runs `lock --reload` or `lock --free-units`, after checking that no other option or command is
  * given. */
-static int run_alone(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int run_reload_or_free_units(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const enum option_id own = inv->set[OPT_RELOAD] ? OPT_RELOAD : OPT_FREE_UNITS;
     const char *name = ctl_options[own].name;
@@ -498,7 +498,7 @@ static int run_alone(struct ctl *ctl, const struct invocation *inv, struct ctl_e
     if (inv->rest[0]) {
         return ctl_fail(e, -RD_EUSAGE, "--%s runs no command. Leave it out", name);
     }
-    return own == OPT_RELOAD ? reload_ask(ctl, inv, e) : free_units_run(ctl, inv, e);
+    return own == OPT_RELOAD ? reload_run(ctl, inv, e) : free_units_run(ctl, inv, e);
 }
 
 int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *e)
@@ -507,7 +507,7 @@ int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *
     struct invocation *inv = &h.inv;
 
     if (given->set[OPT_RELOAD] || given->set[OPT_FREE_UNITS]) {
-        return result_of(run_alone(ctl, given, e), e);
+        return result_of(run_reload_or_free_units(ctl, given, e), e);
     }
     if (!given->set[OPT_DRY_RUN]) {
         ctl_never_block();
@@ -525,18 +525,18 @@ int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *
         return result_of(clean_up(&h, e), e);
     }
     if (h.service.dir && inv->set[OPT_LOCK_FILE]) {
-        reload_open(&h.reload, &h.service, inv, &(struct reload_owner){try_file, tune, &h});
+        reload_open(&h.reload, &h.service, inv, &(struct reload_owner){validate_lock_file, apply_live_options, &h});
     }
     int code = read_options(&h, e);
     code = code ? code : open_resources(&h, e);
     if (code == 0 && inv->set[OPT_DRY_RUN]) {
         find_warnings(&h, inv->set[OPT_LOCK_FILE] && !inv->rest[0]);
-        code = try_out(&h, e);
+        code = run_dry_run(&h, e);
     } else if (code == 0) {
         warnings_print_at_start(inv);
-        code = hold(&h, e);
+        code = run_with_resources(&h, e);
     } else if (h.reload.service && reload_has_failed_before(&h.reload, e)) {
-        code = stay_outside(&h, e);
+        code = run_outside_queue(&h, e);
     }
     return result_of(code, e);
 }

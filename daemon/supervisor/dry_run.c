@@ -41,7 +41,7 @@ void dry_run_compare(const struct ctl *ctl, struct invocation *inv,
     json_t *holder = ask_for_holder(ctl, inv, lock);
     struct buf warning = BUF_INIT;
 
-    if (answer_says(holder, "differs")) {
+    if (answer_is_true(holder, "differs")) {
         uplink_put_difference(holder, &warning);
         lock_file_warn(inv, blamed, 0, buf_str(&warning));
     }
@@ -96,7 +96,7 @@ static json_t *json_of_keys(struct invocation *inv)
     return keys;
 }
 
-static void say_keys(const char *path, const json_t *keys)
+static void print_keys(const char *path, const json_t *keys)
 {
     struct buf text = BUF_INIT;
 
@@ -111,10 +111,10 @@ static void say_keys(const char *path, const json_t *keys)
         }
         buf_printf(&text, "%s = %s\n", answer_text(key, "key"), answer_text(key, "value"));
     }
-    ctl_say(&text);
+    ctl_print_stderr(&text);
 }
 
-static int say_json(const struct invocation *inv, json_t *keys, const char *companions,
+static int print_json(const struct invocation *inv, json_t *keys, const char *companions,
                     struct ctl_error *e)
 {
     json_t *warnings = json_array();
@@ -154,7 +154,7 @@ int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *co
     json_t *keys = json_of_keys(inv);
 
     if (inv->set[OPT_LOCK_FILE] && !ctl->json && !ctl->quiet) {
-        say_keys(inv->text[OPT_LOCK_FILE], keys);
+        print_keys(inv->text[OPT_LOCK_FILE], keys);
     }
     if (!warnings_ask_raftd(ctl, inv)) {
         ctl_note(ctl, "prefer = %s is not checked, because raftd at %s has not named its members",
@@ -162,7 +162,7 @@ int dry_run_report(const struct ctl *ctl, struct invocation *inv, const char *co
     }
     warnings_print(inv);
     const int code =
-        ctl->json ? say_json(inv, keys, companions, e) : print_result(inv, companions, e);
+        ctl->json ? print_json(inv, keys, companions, e) : print_result(inv, companions, e);
     json_decref(keys);
     return code;
 }

@@ -24,11 +24,11 @@ enum {
 
 struct loop {
     struct loop_plan plan;
-    const struct loop_plan *callers; /* the caller's plan, which a reload changes */
+    const struct loop_plan *caller_plan; /* the caller's plan, which a reload changes */
     struct supervisor supervisor;
     struct resource_context context;
     struct uplink link;
-    struct program last;
+    struct program program_resource;
     struct notifier notifier;
     struct ctl ctl;
     /* Copies, because exec-keeper and the guardian overwrite their command lines. */
@@ -42,22 +42,22 @@ struct loop {
 
 /* Replaces the guardian that removes this candidate from the queue if raftctl dies. If the guardian
  * cannot be started, the lease's TTL applies instead. */
-static void guard_place(struct resource_context *c)
+static void guard_queue_entry(struct resource_context *c)
 {
-    guard_end(&c->stand_in);
+    guard_end(&c->queue_guard);
     if (c->supervisor->guarded) {
-        (void)guard_start(&c->how, &(struct guard_times){0}, 0, &c->stand_in);
+        (void)guard_start(&c->spawn, &(struct guard_times){0}, 0, &c->queue_guard);
     }
 }
 
-static void reset(struct resource *r)
+static void reset_resource(struct resource *r)
 {
     r->fds[0] = r->fds[1] = -1;
     r->due = UINT64_MAX;
 }
 
 /* Returns the resource with this index, or NULL if it is down. */
-static struct resource *live(const struct loop *l, uint32_t number)
+static struct resource *live_resource(const struct loop *l, uint32_t number)
 {
     return l->supervisor.tenure.resources[number] == RESOURCE_DOWN ? NULL
                                                                    : l->plan.resources[number];
@@ -66,7 +66,7 @@ static struct resource *live(const struct loop *l, uint32_t number)
 static void notify_resources(struct loop *l, enum effect_type type)
 {
     for (uint32_t i = 0; i < SUPERVISOR_RESOURCES_MAX; i++) {
-        struct resource *r = live(l, i);
+        struct resource *r = live_resource(l, i);
 
         if (r && type == EFFECT_DEADLINE && r->kind->renew) {
             r->kind->renew(r, &l->context);
@@ -76,7 +76,7 @@ static void notify_resources(struct loop *l, enum effect_type type)
     }
 }
 
-static void carry_out(struct loop *l, const struct effect *effect,
+static void perform_effect(struct loop *l, const struct effect *effect,
                       const struct supervisor_effects *all)
 {
     struct resource *r = l->plan.resources[effect->resource];
@@ -92,10 +92,10 @@ static void carry_out(struct loop *l, const struct effect *effect,
         uplink_send(&l->link, &effect->query);
         break;
     case EFFECT_GUARD:
-        guard_place(&l->context);
+        guard_queue_entry(&l->context);
         break;
     case EFFECT_START:
-        reset(r);
+        reset_resource(r);
         r->kind->start(r, &l->context);
         break;
     case EFFECT_STOP:
@@ -133,15 +133,15 @@ static void dispatch_event(struct loop *l, const struct supervisor_event *event)
     l->is_busy |= effects.count || l->supervisor.phase != before ||
                   (event->type != EVENT_TIMER && event->type != EVENT_FITNESS);
     if (l->supervisor.phase == PHASE_OUTSIDE && before != PHASE_OUTSIDE) {
-        program_forget(&l->last, &l->context);
+        program_reset(&l->program_resource, &l->context);
     }
     if (l->plan.service) {
-        service_follow(l->plan.service, &l->context);
+        service_update(l->plan.service, &l->context);
     }
     for (uint32_t i = 0; i < effects.count; i++) {
-        carry_out(l, &effects.items[i], &effects);
+        perform_effect(l, &effects.items[i], &effects);
     }
-    notifier_follow(&l->notifier, &l->context);
+    notifier_update_role(&l->notifier, &l->context);
 }
 
 /* Asks the resources whether this standby is fit, and passes the worst result, with its first
@@ -175,7 +175,7 @@ static void poll_fitness(struct loop *l)
 static void turn_resources(struct loop *l)
 {
     for (uint32_t i = SUPERVISOR_RESOURCES_MAX; i-- > 0;) {
-        struct resource *r = live(l, i);
+        struct resource *r = live_resource(l, i);
 
         if (r && !r->has_report && r->kind->turn) {
             r->kind->turn(r, &l->context);
@@ -186,7 +186,7 @@ static void turn_resources(struct loop *l)
             r->has_report = false;
             report.resource = i;
             if (report.type == EVENT_DOWN) {
-                reset(r);
+                reset_resource(r);
             }
             dispatch_event(l, &report);
         }
@@ -195,7 +195,7 @@ static void turn_resources(struct loop *l)
 
 static void apply_reload(struct loop *l)
 {
-    const struct loop_plan *next = l->callers;
+    const struct loop_plan *next = l->caller_plan;
     const struct reloaded_settings settings = {.grace_ms = next->settings.grace_ms,
                                           .planned_grace_ms = next->settings.planned_grace_ms,
                                           .check_age_ms = next->settings.check_age_ms,
@@ -238,13 +238,13 @@ static int signals_fd(const struct loop *l)
 {
     const struct supervisor *s = &l->supervisor;
 
-    return s->phase < PHASE_STOPPING && !supervisor_has_program(s) ? l->context.relay.fd : -1;
+    return s->phase < PHASE_STOPPING && !supervisor_has_started_program(s) ? l->context.relay.fd : -1;
 }
 
 /* Runs one pass of the loop, which feeds all pending events to the supervisor. The program is
  * polled before the connection, because a lost claim no longer matters if the program has ended by
  * itself. */
-static void take_turn(struct loop *l)
+static void run_turn(struct loop *l)
 {
     struct supervisor_event event = {.type = EVENT_SIGNAL};
 
@@ -262,7 +262,7 @@ static void take_turn(struct loop *l)
     dispatch_event(l, &(struct supervisor_event){.type = EVENT_TIMER});
 }
 
-static void doze(struct loop *l)
+static void wait_for_events(struct loop *l)
 {
     struct pollfd p[3 + RELOAD_FDS + 2 * SUPERVISOR_RESOURCES_MAX] = {
         {.fd = signals_fd(l), .events = POLLIN},
@@ -278,7 +278,7 @@ static void doze(struct loop *l)
     }
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         const struct resource *r =
-            l->supervisor.phase <= PHASE_WAITING ? l->plan.resources[i] : live(l, i);
+            l->supervisor.phase <= PHASE_WAITING ? l->plan.resources[i] : live_resource(l, i);
 
         if (r) {
             p[count++] = (struct pollfd){.fd = r->fds[0], .events = POLLIN};
@@ -296,9 +296,9 @@ static void doze(struct loop *l)
 
 static void run(struct loop *l)
 {
-    for (l->is_busy = true; l->supervisor.phase != PHASE_DONE; take_turn(l)) {
+    for (l->is_busy = true; l->supervisor.phase != PHASE_DONE; run_turn(l)) {
         if (!l->is_busy) {
-            doze(l);
+            wait_for_events(l);
         }
         l->is_busy = false;
     }
@@ -306,7 +306,7 @@ static void run(struct loop *l)
 
 /* Stops the resources and releases the lock after raftctl has died. Runs in a guardian, which has
  * closed all descriptors, or for --clean-up. */
-static void orphaned(void *loop)
+static void clean_up_orphan(void *loop)
 {
     struct loop *l = loop;
 
@@ -315,9 +315,9 @@ static void orphaned(void *loop)
     l->plan.reload = NULL;
     l->plan.service = NULL; /* ExecStopPost= still needs the record if this process is killed */
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
-        reset(l->plan.resources[i]);
+        reset_resource(l->plan.resources[i]);
     }
-    dispatch_event(l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.left});
+    dispatch_event(l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.orphaned_entry});
     run(l);
 }
 
@@ -328,7 +328,7 @@ void loop_plan_add(struct loop_plan *plan, struct resource *r)
     if (r) {
         rd_assert(plan->settings.resources_count < SUPERVISOR_RESOURCES_MAX);
         plan->settings.resources[plan->settings.resources_count] = r->traits;
-        reset(r);
+        reset_resource(r);
         r->number = plan->settings.resources_count;
         plan->resources[plan->settings.resources_count++] = r;
     }
@@ -348,7 +348,7 @@ static struct spawn spawn_of(struct loop *l)
                           .is_job = l->plan.is_job,
                           .title = program_invocation_name,
                           .title_size = (size_t)(*last + strlen(*last) - program_invocation_name),
-                          .orphaned = l->plan.candidate.name ? orphaned : NULL,
+                          .orphaned = l->plan.candidate.name ? clean_up_orphan : NULL,
                           .arg = l};
 }
 
@@ -362,7 +362,7 @@ static void add_resources(struct loop *l, const struct loop_plan *plan)
     for (uint32_t i = 0; i < plan->settings.resources_count; i++) {
         loop_plan_add(&l->plan, plan->resources[i]);
     }
-    loop_plan_add(&l->plan, &l->last.resource);
+    loop_plan_add(&l->plan, &l->program_resource.resource);
 }
 
 static void prepare(struct loop *l, const struct loop_plan *plan)
@@ -370,7 +370,7 @@ static void prepare(struct loop *l, const struct loop_plan *plan)
     const char *program = plan->inv->rest[0];
 
     *l = (struct loop){
-        .plan = *plan, .callers = plan, .ctl = *plan->ctl, .awake_since = mono_now_ms()};
+        .plan = *plan, .caller_plan = plan, .ctl = *plan->ctl, .awake_since = mono_now_ms()};
     l->context =
         (struct resource_context){.supervisor = &l->supervisor, .ctl = &l->ctl, .inv = plan->inv};
     l->link = (struct uplink){.context = &l->context, .lock = plan->candidate, .exec = plan->exec};
@@ -392,7 +392,7 @@ static int result_of(const struct supervisor_outcome *o, struct ctl_error *e)
     (void)ctl_fail(e, o->code, "%s", o->message);
     e->status = o->status;
     e->leader = o->leader;
-    e->is_routine = o->is_routine;
+    e->hides_code = o->is_routine;
     return e->code;
 }
 
@@ -402,22 +402,22 @@ int loop_run(const struct loop_plan *plan, struct ctl_error *e)
     const char *around = getenv("RAFTD_HELD"); /* NOLINT(concurrency-mt-unsafe): one thread */
 
     prepare(&l, plan);
-    int code = program_open(&l.last, &l.context, &l.plan.settings.absent, e);
+    int code = program_open(&l.program_resource, &l.context, &l.plan.settings.program_error, e);
     if (code) {
         return code;
     }
     char *copy = mem_strdup(around ? around : "");
-    l.context.around = copy;
-    l.context.how = spawn_of(&l);
+    l.context.enclosing_locks = copy;
+    l.context.spawn = spawn_of(&l);
     add_resources(&l, plan);
     supervisor_init(&l.supervisor, &l.plan.settings, mono_now_ms());
-    if (plan->left.lease) {
-        orphaned(&l);
+    if (plan->orphaned_entry.lease) {
+        clean_up_orphan(&l);
     } else {
         run(&l);
     }
     mem_free(copy);
     notifier_finish(&l.notifier);
-    program_close(&l.last, &l.context);
+    program_close(&l.program_resource, &l.context);
     return result_of(&l.supervisor.outcome, e);
 }

@@ -36,7 +36,7 @@ static void run_script(const struct resource_context *c, const char *role)
     const struct runner_task task = {.argv = argv,
                                      .program = "/bin/sh",
                                      .output = RUNNER_TO_STDERR,
-                                     .blocked = c->how.mask,
+                                     .blocked = c->spawn.mask,
                                      .limit_ms =
                                          options_number(c->inv, OPT_NOTIFY_TIMEOUT, SCRIPT_MS),
                                      .has_grace = true,
@@ -90,7 +90,7 @@ static void run(void *notifier)
     const struct resource_context *c = n->context;
     char role[ROLE_SIZE];
 
-    spawn_rename(&c->how, "exec-notify");
+    spawn_set_title(&c->spawn, "exec-notify");
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
     await_predecessor(n->predecessor);
     for (mono_ms late_at = UINT64_MAX; await_role(role, mono_now_ms() >= late_at);) {
@@ -99,7 +99,7 @@ static void run(void *notifier)
     }
 }
 
-static void publish(const struct notifier *n)
+static void publish_pid(const struct notifier *n)
 {
     if (n->published) {
         *n->published = n->subprocess.pid;
@@ -108,13 +108,13 @@ static void publish(const struct notifier *n)
 
 /* Sends the pending role to the subprocess, which is started if needed. The role waits for an
  * outdated subprocess to end, so that two scripts never run at the same time. */
-static void pass_on(struct notifier *n)
+static void send_pending_role(struct notifier *n)
 {
     char none;
 
     if ((n->is_due || n->is_outdated) && subprocess_next(&n->subprocess, &none, sizeof none) < 0) {
         subprocess_end(&n->subprocess);
-        publish(n);
+        publish_pid(n);
         n->is_outdated = false;
     }
     if (!n->is_due || n->is_outdated || !n->context->inv->set[OPT_NOTIFY]) {
@@ -126,7 +126,7 @@ static void pass_on(struct notifier *n)
     if (code) {
         ctl_warn("lock", "cannot run --notify for %s: %s", n->role, err_text(code));
     } else {
-        publish(n);
+        publish_pid(n);
         subprocess_send(&n->subprocess, n->role, strlen(n->role) + 1);
     }
 }
@@ -156,7 +156,7 @@ static void turn(struct resource *r, struct resource_context *c)
     if (!n->delays_release) {
         return;
     }
-    pass_on(n);
+    send_pending_role(n);
     if (!n->is_outdated) {
         notifier_reload(n);
     }
@@ -212,7 +212,7 @@ void notifier_take_over(struct notifier *n)
         (struct notifier){.resource = n->resource, .predecessor = n->published ? *n->published : 0};
 }
 
-void notifier_follow(struct notifier *n, const struct resource_context *c)
+void notifier_update_role(struct notifier *n, const struct resource_context *c)
 {
     const char *role = supervisor_role(c->supervisor);
     const bool repeats = c->renotify_at != n->renotified_at && mono_now_ms() >= c->renotify_at;
@@ -222,13 +222,13 @@ void notifier_follow(struct notifier *n, const struct resource_context *c)
         set_role(n, c, role);
     }
     if (!n->delays_release) { /* otherwise turn() has to see the end of the subprocess */
-        pass_on(n);
+        send_pending_role(n);
     }
 }
 
 void notifier_reload(struct notifier *n)
 {
-    subprocess_dismiss(&n->subprocess);
+    subprocess_ask_to_exit(&n->subprocess);
     n->is_outdated = n->subprocess.pid != 0;
 }
 
@@ -254,9 +254,9 @@ void notifier_finish(struct notifier *n)
     const uint64_t ms =
         limit_ms ? min_u64(max_u64(limit_ms, FINISH_MS), FINISH_MS_MAX) : FINISH_MS_MAX;
     if (n->is_due && await_subprocess(n, ms)) {
-        pass_on(n);
+        send_pending_role(n);
     }
-    subprocess_dismiss(&n->subprocess);
+    subprocess_ask_to_exit(&n->subprocess);
     if (n->subprocess.pid && !await_subprocess(n, ms)) {
         ctl_warn("lock", "--notify still runs after %s. raftctl ends without it",
                  human_duration_text(ms).text);

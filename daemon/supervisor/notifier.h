@@ -27,7 +27,7 @@ struct notifier {
 void notifier_open(struct notifier *n);      /* call before starting the guardian */
 void notifier_take_over(struct notifier *n); /* in the guardian, after raftctl has died */
 /* call after each step */
-void notifier_follow(struct notifier *n, const struct resource_context *c);
+void notifier_update_role(struct notifier *n, const struct resource_context *c);
 /* Ends the subprocess after its current script, so that the next role is notified with the reloaded
  * options. */
 void notifier_reload(struct notifier *n);

@@ -17,22 +17,22 @@ enum { DAEMONIZE_MS = 10000 }; /* a program that starts a daemon exits within th
 
 /* ---- The start ---- */
 
-static int set_text(const char *name, const char *text)
+static int set_env_text(const char *name, const char *text)
 {
     return setenv(name, text, 1); /* NOLINT(concurrency-mt-unsafe): one thread */
 }
 
-static int set_number(const char *name, uint64_t value)
+static int set_env_number(const char *name, uint64_t value)
 {
     char text[24];
 
     (void)snprintf(text, sizeof text, "%" PRIu64, value);
-    return set_text(name, text);
+    return set_env_text(name, text);
 }
 
 /* Sets the environment variables that describe the lock. Returns nonzero on failure. A nested
  * raftctl finds the lock in RAFTD_HELD, and so does not wait for it. */
-static int set_lock(const struct resource_context *c)
+static int set_env_of_lock(const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     struct buf held = BUF_INIT;
@@ -42,9 +42,9 @@ static int set_lock(const struct resource_context *c)
         return unsetenv("RAFTD_LOCK"); /* NOLINT(concurrency-mt-unsafe): one thread */
     }
     (void)snprintf(lease, sizeof lease, "%" PRIx64, t->lease);
-    buf_printf(&held, "%s%s:%" PRIu64 ",", c->around, t->cluster_id, t->deadline.fence);
-    const int code = set_text("RAFTD_LOCK", c->inv->args[0]) || set_text("RAFTD_LEASE", lease) ||
-                     set_text("RAFTD_HELD", buf_str(&held));
+    buf_printf(&held, "%s%s:%" PRIu64 ",", c->enclosing_locks, t->cluster_id, t->deadline.fence);
+    const int code = set_env_text("RAFTD_LOCK", c->inv->args[0]) || set_env_text("RAFTD_LEASE", lease) ||
+                     set_env_text("RAFTD_HELD", buf_str(&held));
     buf_done(&held);
     return code;
 }
@@ -53,9 +53,9 @@ int program_set_environment(const struct resource_context *c, struct ctl_error *
 {
     const struct tenure *t = &c->supervisor->tenure;
 
-    if (set_lock(c) || set_number("RAFTD_FENCE", t->deadline.fence) ||
-        set_number("RAFTD_TERM", t->term) || set_number("RAFTD_NODE_ID", t->node) ||
-        set_text("RAFTD_CLUSTER_ID", t->cluster_id)) {
+    if (set_env_of_lock(c) || set_env_number("RAFTD_FENCE", t->deadline.fence) ||
+        set_env_number("RAFTD_TERM", t->term) || set_env_number("RAFTD_NODE_ID", t->node) ||
+        set_env_text("RAFTD_CLUSTER_ID", t->cluster_id)) {
         return ctl_fail(e, -RD_EINVALID, "cannot set the environment of %s: %s",
                         supervisor_program_name(c->supervisor), err_text(-errno));
     }
@@ -67,15 +67,15 @@ static int take_terminal(struct program *p, struct resource_context *c)
     p->has_run = true;
     p->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     p->was_in_foreground = tcgetpgrp(p->terminal) == getpgrp();
-    relay_widen(&c->relay);
+    relay_catch_all(&c->relay);
     return p->terminal >= 0 ? relay_split(&c->relay, client_fd(c->client)) : 0;
 }
 
 static int launch(struct program *p, struct resource_context *c, struct ctl_error *e)
 {
-    struct spawn command = c->how;
+    struct spawn command = c->spawn;
 
-    guard_end(&c->stand_in); /* it would not wait for the end of the program */
+    guard_end(&c->queue_guard); /* it would not wait for the end of the program */
     command.argv = c->inv->rest;
     p->is_absent = command.argv[0] && spawn_find_program(command.argv[0]);
     int code = p->has_run ? 0 : take_terminal(p, c);
@@ -86,7 +86,7 @@ static int launch(struct program *p, struct resource_context *c, struct ctl_erro
                         supervisor_program_name(c->supervisor), err_text(code));
     }
     if (command.terminal) {
-        spawn_rename(&command, "exec-keeper");
+        spawn_set_title(&command, "exec-keeper");
         (void)pin_memory(); /* this process is a fork */
     }
     return 0;
@@ -107,7 +107,7 @@ static void start(struct resource *r, struct resource_context *c)
 
 /* ---- The end of the program ---- */
 
-static int not_run(const char *name, int error, struct ctl_error *e)
+static int fail_not_run(const char *name, int error, struct ctl_error *e)
 {
     int status = spawn_status(error);
     int code = status == SPAWN_NOT_FOUND ? -RD_ENOT_FOUND : -RD_EINVALID;
@@ -120,11 +120,11 @@ static int not_run(const char *name, int error, struct ctl_error *e)
 
 static int error_of_job(const struct job *j, const char *name, struct ctl_error *e)
 {
-    if (j->failure) {
+    if (j->start_errno) {
         return ctl_fail(e, -RD_EINVALID, "the guardian of %s cannot work: %s", name,
-                        err_text(-j->failure));
+                        err_text(-j->start_errno));
     }
-    if (j->forsaken) {
+    if (j->guardian_died) {
         return ctl_fail(
             e, -RD_EINVALID,
             "the guardian of %s was killed, so the program was killed, too. If nothing has sent "
@@ -132,7 +132,7 @@ static int error_of_job(const struct job *j, const char *name, struct ctl_error 
             name);
     }
     e->status = j->status;
-    return j->not_run ? not_run(name, j->not_run, e) : 0;
+    return j->exec_errno ? fail_not_run(name, j->exec_errno, e) : 0;
 }
 
 /* Returns the reason for the release after the program has ended. A signal that raftctl has
@@ -142,13 +142,13 @@ static int error_of_job(const struct job *j, const char *name, struct ctl_error 
 static enum ending ending_of(const struct resource_context *c)
 {
     const struct job *j = &c->job;
-    const bool was_meant = relay_has_got(&c->relay, j->signal ? j->signal : SIGINT);
+    const bool was_meant = relay_has_received(&c->relay, j->signal ? j->signal : SIGINT);
 
-    if (relay_has_got(&c->relay, SIGTERM) ||
+    if (relay_has_received(&c->relay, SIGTERM) ||
         (was_meant && c->supervisor->settings.kind == &claim_of_leadership)) {
         return ENDING_STOPPED;
     }
-    bool has_failed = j->forsaken || j->not_run || (j->status != 0 && !was_meant);
+    bool has_failed = j->guardian_died || j->exec_errno || (j->status != 0 && !was_meant);
     return has_failed ? ENDING_DIED : ENDING_RELEASED;
 }
 
@@ -160,7 +160,7 @@ static void report_leftovers(struct program *p, const struct resource_context *c
     struct resource *r = &p->resource;
     const char *name = supervisor_program_name(c->supervisor), *left = c->job.leftovers.text;
 
-    if (c->how.is_job) {
+    if (c->spawn.is_job) {
         ctl_warn(c->inv->command->name, "%s has exited, so its detached processes were stopped: %s",
                  name, left);
         return;
@@ -180,12 +180,12 @@ static struct cause cause_of(const struct job *j, enum ending ending, const char
     if (ending == ENDING_STOPPED) {
         return (struct cause){.code = CAUSE_STOPPED};
     }
-    if (j->forsaken) {
+    if (j->guardian_died) {
         return (struct cause){.code = CAUSE_RAFTCTL_DIED};
     }
-    if (j->not_run || j->failure) {
+    if (j->exec_errno || j->start_errno) {
         struct cause cause = {.code = CAUSE_NOT_STARTED,
-                              .value = (uint32_t)(j->not_run ? j->not_run : j->failure)};
+                              .value = (uint32_t)(j->exec_errno ? j->exec_errno : j->start_errno)};
 
         cause_copy_text(cause.output, sizeof cause.output, cursor_over(program, strlen(program)));
         return cause;
@@ -200,14 +200,14 @@ static void report_end(struct resource *r, const struct resource_context *c)
         cause_of(&c->job, ending_of(c), supervisor_program_name(c->supervisor));
 
     r->error.code = error_of_job(&c->job, supervisor_program_name(c->supervisor), &r->error);
-    r->error.status = c->job.failure || c->job.forsaken ? SUPERVISOR_LOST : r->error.status;
+    r->error.status = c->job.start_errno || c->job.guardian_died ? SUPERVISOR_LOST : r->error.status;
     resource_report_error(r, EVENT_DOWN)->ending = ending_of(c);
     resource_report_cause(r, &cause);
     if (c->job.leftovers.text[0] && !r->error.code && !c->supervisor->tenure.stopped_at &&
-        !relay_has_got(&c->relay, SIGTERM) && !relay_has_got(&c->relay, SIGINT)) {
+        !relay_has_received(&c->relay, SIGTERM) && !relay_has_received(&c->relay, SIGINT)) {
         report_leftovers(r->self, c);
     }
-    r->report.was_killed = c->job.killing || c->job.forsaken;
+    r->report.was_killed = c->job.killing || c->job.guardian_died;
 }
 
 /* ---- While the program runs ---- */
@@ -220,7 +220,7 @@ static bool has_escaped(struct program *p, struct resource_context *c, mono_ms n
     if (now < p->cgroup_poll.at) {
         return false;
     }
-    const bool is_within = c->cgroup[0] && family_is_within(&c->job.family, c->cgroup);
+    const bool is_within = c->cgroup[0] && family_is_in_cgroup(&c->job.family, c->cgroup);
     p->cgroup_poll.at = is_within ? retry_later(&p->cgroup_poll, now, CGROUP_POLL_MS_MIN, CGROUP_POLL_MS_MAX) : UINT64_MAX;
     return c->cgroup[0] && !is_within;
 }
@@ -252,9 +252,9 @@ static void print_wait(struct program *p, const struct resource_context *c)
 
 /* Forwards a signal to the program. A stop may take long, so a second Ctrl-C during the stop kills
  * the program. */
-static void pass_on(struct program *p, struct resource_context *c, int number)
+static void forward_signal(struct program *p, struct resource_context *c, int number)
 {
-    job_signal(&c->job, number, p->terminal >= 0 && relay_take(number));
+    job_signal(&c->job, number, p->terminal >= 0 && relay_consume_pending(number));
     if (number == SIGINT && c->job.stop_by) {
         if (p->was_interrupted) {
             job_stop(&c->job, &c->supervisor->tenure.deadline, 0, mono_now_ms());
@@ -273,12 +273,12 @@ static void turn(struct resource *r, struct resource_context *c)
     int number;
 
     while ((number = relay_next(&c->relay)) != 0) {
-        pass_on(p, c, number);
+        forward_signal(p, c, number);
     }
     job_turn(j, mono_now_ms());
     print_wait(p, c);
-    if (report_once(p, EVENT_EXPIRED, j->silent || j->late)) {
-        r->report.trouble.text = j->silent ? NULL : "the lease ended before it was started";
+    if (report_once(p, EVENT_EXPIRED, j->has_expired || j->late)) {
+        r->report.trouble.text = j->has_expired ? NULL : "the lease ended before it was started";
     } else if (j->gone) {
         report_end(r, c);
     } else if (report_once(p, EVENT_UP, j->group)) {
@@ -301,7 +301,7 @@ static void renew(struct resource *r, struct resource_context *c)
 static uint64_t grace_of(const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
-    const bool is_planned = t->is_moving || (!t->stopped_at && relay_has_got(&c->relay, SIGTERM));
+    const bool is_planned = t->is_moving || (!t->stopped_at && relay_has_received(&c->relay, SIGTERM));
 
     return is_planned ? supervisor_planned_grace_ms(c->supervisor) : t->deadline.grace_ms;
 }
@@ -326,7 +326,7 @@ int program_open(struct program *p, struct resource_context *c, const char **abs
     *p = (struct program){.resource = {.kind = &kind, .self = p}};
     *absent = error ? err_text(-error) : NULL;
     if (error && (!name[0] || error == ENAMETOOLONG)) { /* no file can have this name */
-        return not_run(name, error, e);
+        return fail_not_run(name, error, e);
     }
     if (access(FAMILY_LIST, F_OK) != 0) {
         return ctl_fail(e, -RD_EINVALID,
@@ -356,7 +356,7 @@ static void take_terminal_back(const struct program *p)
     }
 }
 
-void program_forget(struct program *p, struct resource_context *c)
+void program_reset(struct program *p, struct resource_context *c)
 {
     if (c->job.gone) {
         job_end(&c->job);
@@ -373,7 +373,7 @@ void program_close(const struct program *p, struct resource_context *c)
 {
     const struct supervisor_outcome *o = &c->supervisor->outcome;
 
-    guard_end(&c->stand_in);
+    guard_end(&c->queue_guard);
     if (c->job.gone) {
         job_end(&c->job);
         take_terminal_back(p);

@@ -24,7 +24,7 @@ int program_open(struct program *p, struct resource_context *c, const char **abs
                  struct ctl_error *e);
 
 /* Resets the program's state after a release, when raftctl rejoins the queue. */
-void program_forget(struct program *p, struct resource_context *c);
+void program_reset(struct program *p, struct resource_context *c);
 
 /* Ends the guardians after the last release. If a signal was meant to end raftctl, it then ends
  * raftctl by that signal. */

@@ -17,14 +17,14 @@
 
 enum { POLL_MS = 1000, FILE_BYTES_MAX = 1024 * 1024 };
 
-uint64_t reader_stamp(const char *path)
+uint64_t reader_hash_file(const char *path)
 {
     struct buf text = BUF_INIT;
     struct stat st = {0};
     int code = stat(path, &st) ? -errno : 0;
 
     if (code == 0 && S_ISREG(st.st_mode) && st.st_size <= FILE_BYTES_MAX) {
-        code = gate_get(*path == '/' ? "" : ".", path, &text);
+        code = gate_read_file(*path == '/' ? "" : ".", path, &text);
     }
     const uint64_t stamp = hash64((uint64_t)-code, buf_str(&text), text.size);
     buf_done(&text);
@@ -33,7 +33,7 @@ uint64_t reader_stamp(const char *path)
 
 /* Copies the error's message to `why`, without the example for a missing file, which has several
  * lines. */
-void reader_put_why(const struct ctl_error *e, char *why)
+void reader_copy_error(const struct ctl_error *e, char *why)
 {
     (void)snprintf(why, READER_WHY_SIZE, "%.*s", (int)(strlen(e->message) - e->example_size),
                    e->message);
@@ -41,7 +41,7 @@ void reader_put_why(const struct ctl_error *e, char *why)
 
 /* ---- In the subprocess ---- */
 
-static void report(const struct reader_result *r, const struct invocation *inv)
+static void send_result(const struct reader_result *r, const struct invocation *inv)
 {
     struct buf message = BUF_INIT;
 
@@ -69,7 +69,7 @@ static void try_file(const struct reader_task *t, struct reader_result *r)
 
         r->has_options = inv != NULL;
         if (e.code) {
-            reader_put_why(&e, r->why);
+            reader_copy_error(&e, r->why);
         }
         for (uint32_t i = 0; inv && i < inv->warnings_count; i++) {
             const size_t used = strlen(r->warnings);
@@ -77,12 +77,12 @@ static void try_file(const struct reader_task *t, struct reader_result *r)
             (void)snprintf(r->warnings + used, sizeof r->warnings - used, ". Warning: %s",
                            inv->warnings[i]);
         }
-        report(r, inv);
+        send_result(r, inv);
         _exit(0);
     }
     if (pid < 0 || waitpid(pid, &status, 0) < 0 || status) {
         (void)snprintf(r->why, sizeof r->why, "the process that reads %s has failed", t->path);
-        report(r, NULL);
+        send_result(r, NULL);
     }
 }
 
@@ -91,8 +91,8 @@ void reader_run(void *task)
     const struct reader_task *t = task;
     struct reader_result r = {0};
 
-    spawn_rename(t->how, "exec-file");
-    for (uint64_t last = 0;; last = r.stamp) {
+    spawn_set_title(t->how, "exec-file");
+    for (uint64_t last = 0;; last = r.file_hash) {
         struct pollfd asked = {.fd = SUBPROCESS_SOCKET, .events = POLLIN};
 
         r = (struct reader_result){0};
@@ -100,18 +100,18 @@ void reader_run(void *task)
             recv(SUBPROCESS_SOCKET, &r.number, sizeof r.number, 0) <= 0) {
             return;
         }
-        r.stamp = reader_stamp(t->path);
+        r.file_hash = reader_hash_file(t->path);
         if (r.number || t->tries_always) {
             try_file(t, &r);
-        } else if (r.stamp != last) {
-            report(&r, NULL);
+        } else if (r.file_hash != last) {
+            send_result(&r, NULL);
         }
     }
 }
 
 /* ---- In raftctl ---- */
 
-void reader_ask(const struct subprocess *a, uint64_t number)
+void reader_request(const struct subprocess *a, uint64_t number)
 {
     subprocess_send(a, &number, sizeof number);
     (void)kill(a->pid, SIGCONT);
@@ -136,7 +136,7 @@ int reader_next(const struct subprocess *a, struct reader_result *out, struct in
     for (size_t at = 0; at < memory->size;) {
         const char *text = (const char *)memory->data + at + 1;
 
-        (void)options_take(inv, (enum option_id)memory->data[at], text, 0, &ignored);
+        (void)options_set_value(inv, (enum option_id)memory->data[at], text, 0, &ignored);
         at += strlen(text) + 2;
     }
     return 1;

@@ -23,7 +23,7 @@ struct reader_task { /* all borrowed. The strings must not point into the comman
 };
 
 struct reader_result {
-    uint64_t stamp;
+    uint64_t file_hash;
     uint64_t number;                    /* identifies the request; 0 if there was none */
     bool has_options;                   /* if false and `why` is empty, only the hash is new */
     char why[READER_WHY_SIZE];          /* why the file cannot be used; "" if it can */
@@ -31,12 +31,12 @@ struct reader_result {
 };
 
 /* Returns a hash of the file's contents, or of the error that prevents reading it. */
-uint64_t reader_stamp(const char *path);
+uint64_t reader_hash_file(const char *path);
 /* Copies the error's message to `why`, without any multi-line example. */
-void reader_put_why(const struct ctl_error *e, char *why);
+void reader_copy_error(const struct ctl_error *e, char *why);
 
 void reader_run(void *task); /* for subprocess_start() */
-void reader_ask(const struct subprocess *a, uint64_t number);
+void reader_request(const struct subprocess *a, uint64_t number);
 /* Receives the next result from the subprocess that reads the lock file, and returns as
  * subprocess_next() does. `inv` gets only the file's keys, whose strings point into `memory`. */
 int reader_next(const struct subprocess *a, struct reader_result *out, struct invocation *inv,

@@ -16,7 +16,7 @@
 #include "supervisor/units/gate.h"
 
 enum {
-    AGAIN_MS = 1000,    /* between two starts of a reader */
+    RESTART_MS = 1000,    /* between two starts of a reader */
     REPEATED_MS = 5000, /* a start within this time after a failed one is systemd's own */
     END_MS = 2000,      /* for the subprocesses, before raftctl starts again */
     POLL_MS = 5,
@@ -56,26 +56,26 @@ void reload_remember_start(struct lock_reload *r)
 
 /* Reports this host as unfit because its lock file has an error. It also kills what an earlier
  * holder has left, as each start of raftctl would. */
-static struct fitness refuse(struct resource *resource, struct resource_context *c)
+static struct fitness report_file_error(struct resource *resource, struct resource_context *c)
 {
     const struct lock_reload *r = resource->self;
 
     (void)c;
     (void)gate_kill(r->service->dir);
-    return (struct fitness){FITNESS_UNFIT, r->mistake, "the file of the lock has a mistake"};
+    return (struct fitness){FITNESS_UNFIT, r->file_error, "the file of the lock has a mistake"};
 }
 
 void reload_open(struct lock_reload *r, struct service *service, struct invocation *inv,
                  const struct reload_owner *owner)
 {
-    static const struct resource_kind never_fit = {.evaluate_fitness = refuse};
+    static const struct resource_kind never_fit = {.evaluate_fitness = report_file_error};
 
     r->service = service;
     r->inv = inv;
     r->owner = *owner;
     r->path = inv->text[OPT_LOCK_FILE];
     r->listener = r->client = r->answered = -1;
-    r->applied = r->seen = reader_stamp(r->path);
+    r->applied = r->seen = reader_hash_file(r->path);
     r->refusal = (struct resource){.kind = &never_fit, .self = r};
 }
 
@@ -86,16 +86,16 @@ bool reload_has_failed_before(struct lock_reload *r, const struct ctl_error *e)
     const uint64_t now = mono_now_ms(), hash = hash64(0, e->message, strlen(e->message));
     struct buf old = BUF_INIT, note = BUF_INIT;
 
-    (void)gate_get(r->service->dir, FAILED_START, &old);
+    (void)gate_read_file(r->service->dir, FAILED_START, &old);
     struct cursor at = cursor_over(old.data, old.size);
     const bool is_repeated = cursor_u64(&at) == hash && now - cursor_u64(&at) < REPEATED_MS;
     if (is_repeated) {
-        reader_put_why(e, r->mistake);
+        reader_copy_error(e, r->file_error);
     } else {
         reload_socket_remove(r->service->dir);
         buf_put_u64(&note, hash);
         buf_put_u64(&note, now);
-        (void)gate_put(r->service->dir, FAILED_START, &note);
+        (void)gate_write_file(r->service->dir, FAILED_START, &note);
     }
     buf_done(&old);
     buf_done(&note);
@@ -106,7 +106,7 @@ void reload_listen(struct lock_reload *r)
 {
     const int code = reload_socket_listen(r->service->dir);
 
-    gate_remove(r->service->dir, FAILED_START);
+    gate_remove_file(r->service->dir, FAILED_START);
     r->listener = code < 0 ? -1 : code;
     if (code < 0) {
         ctl_warn("lock", "cannot make a socket in %s: %s. A reload will fail", r->service->dir,
@@ -116,7 +116,7 @@ void reload_listen(struct lock_reload *r)
 
 /* ---- A reload ---- */
 
-static void dismiss(struct lock_reload *r)
+static void close_answered_client(struct lock_reload *r)
 {
     fd_close(r->answered);
     r->answered = -1;
@@ -124,13 +124,13 @@ static void dismiss(struct lock_reload *r)
 
 /* Logs the result of a reload, sends it to the client, and frees `text`. Returns false if the
  * client has just given up. */
-static bool answer(struct lock_reload *r, enum reload_answer result, struct buf *text)
+static bool answer_client(struct lock_reload *r, enum reload_answer result, struct buf *text)
 {
     ctl_warn("lock", "%s", buf_str(text));
     const bool is_heard = r->client < 0 || reload_socket_answer(r->client, result, buf_str(text));
     (void)snprintf(r->service->remark, sizeof r->service->remark, "%s",
-                   result == RELOAD_FAILED && !r->mistake[0] ? buf_str(text) : "");
-    dismiss(r);
+                   result == RELOAD_FAILED && !r->file_error[0] ? buf_str(text) : "");
+    close_answered_client(r);
     r->answered = r->client;
     r->client = -1;
     buf_done(text);
@@ -139,7 +139,7 @@ static bool answer(struct lock_reload *r, enum reload_answer result, struct buf 
 
 /* Abandons a reload whose client has given up, because that client has already reported a failure
  * to its user. */
-static enum reload_action drop(struct lock_reload *r)
+static enum reload_action drop_reload(struct lock_reload *r)
 {
     (void)snprintf(r->service->remark, sizeof r->service->remark,
                    "the last reload is dropped, because its command has given up: reload again");
@@ -147,7 +147,7 @@ static enum reload_action drop(struct lock_reload *r)
     return RELOAD_NOTHING;
 }
 
-static void fail(struct lock_reload *r, const struct reader_result *news, const struct invocation *next,
+static void reject_reload(struct lock_reload *r, const struct reader_result *news, const struct invocation *next,
                  bool is_outside)
 {
     struct buf text = BUF_INIT, names = BUF_INIT;
@@ -166,10 +166,10 @@ static void fail(struct lock_reload *r, const struct reader_result *news, const 
     }
     buf_put_str(&text, news->why);
     buf_done(&names);
-    (void)answer(r, RELOAD_FAILED, &text);
+    (void)answer_client(r, RELOAD_FAILED, &text);
 }
 
-static void take_live_keys(struct invocation *inv, struct invocation *next)
+static void copy_live_keys(struct invocation *inv, struct invocation *next)
 {
     for (enum option_id id = 0; id < OPT_COUNT; id++) {
         if (ctl_options[id].key == KEY_LIVE) {
@@ -193,22 +193,22 @@ static enum reload_action apply(struct lock_reload *r, const struct reader_resul
                buf_str(&names));
     buf_put_str(&text, news->warnings);
     buf_done(&names);
-    if (!answer(r, RELOAD_DONE, &text)) {
-        return drop(r);
+    if (!answer_client(r, RELOAD_DONE, &text)) {
+        return drop_reload(r);
     }
     r->applied = r->seen;
     if (has_changes) {
-        take_live_keys(r->inv, next);
+        copy_live_keys(r->inv, next);
         buf_done(&r->older_texts);
         r->older_texts = r->texts;
         r->texts = *texts;
         *texts = (struct buf)BUF_INIT;
-        r->owner.tune(r->owner.arg);
+        r->owner.apply_options(r->owner.arg);
     }
     return has_changes ? RELOAD_APPLY : RELOAD_NOTHING;
 }
 
-static enum reload_action leave(struct lock_reload *r, const struct reader_result *news)
+static enum reload_action request_reexec(struct lock_reload *r, const struct reader_result *news)
 {
     struct buf text = BUF_INIT;
 
@@ -216,60 +216,60 @@ static enum reload_action leave(struct lock_reload *r, const struct reader_resul
     buf_printf(&text, "this host is outside the queue, so raftctl starts again with all of %s",
                r->path);
     buf_put_str(&text, news->warnings);
-    if (!answer(r, RELOAD_STARTS, &text) && !r->mistake[0]) { /* a repaired file needs no reload */
+    if (!answer_client(r, RELOAD_STARTS, &text) && !r->file_error[0]) { /* a repaired file needs no reload */
         reload_socket_resume(r->service->dir);
-        return drop(r);
+        return drop_reload(r);
     }
-    r->starts_again = true;
+    r->will_reexec = true;
     return RELOAD_LEAVE;
 }
 
-static enum reload_action take_reading(struct lock_reload *r, const struct resource_context *c,
+static enum reload_action handle_reader_result(struct lock_reload *r, const struct resource_context *c,
                                       const struct reader_result *news, struct invocation *next,
                                       struct buf *texts)
 {
     const bool is_asked = r->client >= 0 && news->number == r->number;
     const bool is_outside = c->supervisor->phase == PHASE_OUTSIDE;
 
-    if (news->stamp != r->seen && !r->mistake[0]) {
+    if (news->file_hash != r->seen && !r->file_error[0]) {
         (void)snprintf(r->service->remark, sizeof r->service->remark,
                        "%s has changed since it was read: run systemctl reload raftd-lock@%.300s",
                        r->path, shell_word(r->inv->args[0]).text);
-        if (news->stamp == r->applied) {
+        if (news->file_hash == r->applied) {
             r->service->remark[0] = 0;
         }
     }
-    r->seen = news->stamp;
-    if (r->mistake[0] && news->why[0]) {
-        memcpy(r->mistake, news->why, sizeof r->mistake);
-    } else if (r->mistake[0] && is_outside) {
-        return leave(r, news);
+    r->seen = news->file_hash;
+    if (r->file_error[0] && news->why[0]) {
+        memcpy(r->file_error, news->why, sizeof r->file_error);
+    } else if (r->file_error[0] && is_outside) {
+        return request_reexec(r, news);
     }
     if (!is_asked) {
         return RELOAD_NOTHING;
     }
     const bool needs_start =
-        r->mistake[0] || (news->has_options && reload_list_changes(r->inv, next, KEY_FIXED, NULL));
+        r->file_error[0] || (news->has_options && reload_list_changes(r->inv, next, KEY_FIXED, NULL));
     if (news->why[0] || (needs_start && !is_outside)) {
-        fail(r, news, next, is_outside);
+        reject_reload(r, news, next, is_outside);
         return RELOAD_NOTHING;
     }
-    return needs_start ? leave(r, news) : apply(r, news, next, texts);
+    return needs_start ? request_reexec(r, news) : apply(r, news, next, texts);
 }
 
 /* ---- Each turn ---- */
 
 static void start_reader(struct lock_reload *r, const struct resource_context *c)
 {
-    struct reader_task task = {.how = &c->how,
+    struct reader_task task = {.how = &c->spawn,
                                .path = r->path,
                                .try_file = r->owner.try_file,
                                .arg = r->owner.arg,
-                               .tries_always = r->mistake[0] != 0};
+                               .tries_always = r->file_error[0] != 0};
 
-    r->reader_at = ctl_deadline(AGAIN_MS);
+    r->reader_at = ctl_deadline(RESTART_MS);
     if (subprocess_start(&r->reader, reader_run, &task) == 0 && r->client >= 0) {
-        reader_ask(&r->reader, r->number);
+        reader_request(&r->reader, r->number);
     }
 }
 
@@ -285,7 +285,7 @@ static void accept_client(struct lock_reload *r)
         r->client = accept4(r->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
         r->number += r->client >= 0;
         if (r->client >= 0 && r->reader.pid) {
-            reader_ask(&r->reader, r->number);
+            reader_request(&r->reader, r->number);
         }
     }
 }
@@ -297,7 +297,7 @@ mono_ms reload_poll(const struct lock_reload *r, struct pollfd *p)
     p[0] = (struct pollfd){.fd = has_client ? r->client : r->listener,
                            .events = has_client ? 0 : POLLIN};
     p[1] = (struct pollfd){.fd = r->reader.pid ? r->reader.socket : -1, .events = POLLIN};
-    if (r->starts_again) {
+    if (r->will_reexec) {
         p[0].fd = p[1].fd = -1;
     }
     return r->reader.pid ? UINT64_MAX : r->reader_at;
@@ -310,7 +310,7 @@ enum reload_action reload_turn(struct lock_reload *r, const struct resource_cont
     struct buf texts = BUF_INIT;
     struct reader_result news;
 
-    if (r->starts_again) {
+    if (r->will_reexec) {
         return action;
     }
     accept_client(r);
@@ -319,13 +319,13 @@ enum reload_action reload_turn(struct lock_reload *r, const struct resource_cont
     }
     const int code = r->reader.pid ? reader_next(&r->reader, &news, &next, &texts) : 0;
     if (code > 0) {
-        action = take_reading(r, c, &news, &next, &texts);
+        action = handle_reader_result(r, c, &news, &next, &texts);
     } else if (code < 0) {
         subprocess_end(&r->reader);
     }
     buf_done(&texts);
-    if (action != RELOAD_APPLY && !supervisor_is_storing(c->supervisor)) {
-        dismiss(r);
+    if (action != RELOAD_APPLY && !supervisor_is_storing_value(c->supervisor)) {
+        close_answered_client(r);
     }
     return action;
 }
@@ -340,7 +340,7 @@ int reload_finish(struct lock_reload *r, int code, struct ctl_error *e)
     const mono_ms until = ctl_deadline(END_MS);
     char *const *argv = r->inv->rest; /* the NULL at the end of the command line */
 
-    if (!r->starts_again) {
+    if (!r->will_reexec) {
         return code;
     }
     spawn_close_from(STDERR_FILENO + 1);

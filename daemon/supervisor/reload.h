@@ -15,7 +15,7 @@ enum { RELOAD_FDS = 2 };
 
 struct reload_owner {
     reader_try_fn *try_file;
-    void (*tune)(void *arg); /* called when the invocation has new values */
+    void (*apply_options)(void *arg); /* called when the invocation has new values */
     void *arg;
 };
 
@@ -36,9 +36,9 @@ struct lock_reload {              /* starts as all zeros */
     struct buf texts, older_texts; /* the strings of `inv` after a reload */
 
     /* the error in the file that has prevented the start; "" if none */
-    char mistake[READER_WHY_SIZE];
+    char file_error[READER_WHY_SIZE];
     struct resource refusal; /* a resource that is always unfit, with that error as its reason */
-    bool starts_again;
+    bool will_reexec;
 };
 
 enum reload_action {

@@ -52,9 +52,9 @@ static int open_socket(const char *dir, bool listens)
 
 int reload_socket_listen(const char *dir)
 {
-    gate_remove(dir, RELOAD_SOCKET);
+    gate_remove_file(dir, RELOAD_SOCKET);
     const int fd = open_socket(dir, true);
-    gate_remove(dir, SUSPENDED);
+    gate_remove_file(dir, SUSPENDED);
     return fd;
 }
 
@@ -70,8 +70,8 @@ void reload_socket_resume(const char *dir)
 
 void reload_socket_remove(const char *dir)
 {
-    gate_remove(dir, RELOAD_SOCKET);
-    gate_remove(dir, SUSPENDED);
+    gate_remove_file(dir, RELOAD_SOCKET);
+    gate_remove_file(dir, SUSPENDED);
 }
 
 bool reload_socket_answer(int client, enum reload_answer answer, const char *text)
@@ -135,7 +135,7 @@ static int await_start(const char *dir, uint64_t timeout_ms, struct ctl_error *e
                : ctl_fail(e, -RD_ENOT_READY, "raftctl has not started again. See the journal");
 }
 
-static int ask(const char *dir, const char *name, uint64_t timeout_ms, char *answer,
+static int request_reload(const char *dir, const char *name, uint64_t timeout_ms, char *answer,
                struct ctl_error *e)
 {
     const int fd = open_socket(dir, false);
@@ -152,7 +152,7 @@ static int ask(const char *dir, const char *name, uint64_t timeout_ms, char *ans
 /* Runs `lock --reload`: asks the running raftctl to reload its file, and prints the answer. Under
  * ExecReload= it prints nothing, because the running raftctl has written the answer to the
  * journal. */
-int reload_ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+int reload_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     const bool is_of_unit = getenv("RUNTIME_DIRECTORY"); /* NOLINT(concurrency-mt-unsafe) */
     const uint64_t timeout_ms = options_number(inv, OPT_TIMEOUT, ANSWER_MS);
@@ -160,10 +160,10 @@ int reload_ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     struct gate_path dir;
 
     (void)snprintf(dir.text, sizeof dir.text, GATE_RUNTIME "%s", inv->args[0]);
-    int code = ask(dir.text, inv->args[0], timeout_ms, answer, e);
+    int code = request_reload(dir.text, inv->args[0], timeout_ms, answer, e);
     if (code == -RD_ENOT_READY) { /* raftctl may be restarting because its file was repaired */
         (void)await_start(dir.text, timeout_ms, e);
-        code = ask(dir.text, inv->args[0], timeout_ms, answer, e);
+        code = request_reload(dir.text, inv->args[0], timeout_ms, answer, e);
     }
     if (code == 0 && answer[0] == RELOAD_STARTS) {
         code = await_start(dir.text, timeout_ms, e);

@@ -17,15 +17,15 @@ enum { END_MS = 2000 }; /* for the runner to kill a call */
 
 /* ---- Calls ---- */
 
-static void take(struct route *r, const struct resource_context *c,
+static void handle_call_result(struct route *r, const struct resource_context *c,
                  const struct attach_runner_report *report)
 {
     const struct attach *a = &r->attach;
     const bool is_move = a->call == ATTACH_MOVE;
-    char *why = is_move ? r->unmoved : r->unheard;
+    char *why = is_move ? r->move_error : r->where_error;
     const bool had_failed = why[0] != 0;
 
-    attach_take(&r->attach, report->answer, mono_now_ms());
+    attach_record_answer(&r->attach, report->answer, mono_now_ms());
     why[0] = 0;
     if (report->why[0]) {
         (void)snprintf(why, ROUTE_WHY_SIZE, "--attach %s: %s",
@@ -70,7 +70,7 @@ static void lose_runner(struct route *r, const struct resource_context *c, const
     end_runner(r);
     if (r->attach.call) {
         (void)snprintf(report.why, sizeof report.why, "the process exec-attach %s", what);
-        take(r, c, &report);
+        handle_call_result(r, c, &report);
     }
 }
 
@@ -81,7 +81,7 @@ static void read_reports(struct route *r, const struct resource_context *c)
 
     while ((code = next_report(r, &report)) > 0) {
         if (r->attach.call && report.number == r->command.number) {
-            take(r, c, &report);
+            handle_call_result(r, c, &report);
         }
     }
     if (code < 0) {
@@ -96,7 +96,7 @@ static int start_runner(struct route *r, const struct resource_context *c)
     struct buf command = BUF_INIT;
 
     (void)script_put_command(c->inv->text[OPT_ATTACH], true, &command);
-    struct attach_runner_task task = {.how = &c->how, .command = buf_str(&command)};
+    struct attach_runner_task task = {.how = &c->spawn, .command = buf_str(&command)};
     const int code = subprocess_start(&r->runner, attach_runner_run, &task);
     buf_done(&command);
     return code;
@@ -122,7 +122,7 @@ static void start_call(struct route *r, const struct resource_context *c, enum a
     }
 }
 
-static enum attach_status advance(struct route *r, const struct resource_context *c)
+static enum attach_status step_attach(struct route *r, const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
     const bool has_claim = t->deadline.fence && !t->deadline.lost;
@@ -138,7 +138,7 @@ static enum attach_status advance(struct route *r, const struct resource_context
     if (call) {
         start_call(r, c, call);
     }
-    route_cache_update(&r->cache, &c->how, r->attach.is_here);
+    route_cache_update(&r->cache, &c->spawn, r->attach.is_here);
     r->resource.fds[0] = r->runner.pid ? r->runner.socket : -1;
     r->resource.due =
         mono_earlier(attach_due(&r->attach), r->attach.call ? r->overdue_at : UINT64_MAX);
@@ -150,23 +150,23 @@ static enum attach_status advance(struct route *r, const struct resource_context
 static struct fitness evaluate_fitness(struct resource *resource, struct resource_context *c)
 {
     struct route *r = resource->self;
-    const enum attach_status status = advance(r, c);
+    const enum attach_status status = step_attach(r, c);
 
     resource_limit_consulted(c, r->attach.consulted);
-    return resource_fitness(status == ATTACH_FIT, r->unheard, "--attach gets no answer");
+    return resource_fitness(status == ATTACH_FIT, r->where_error, "--attach gets no answer");
 }
 
 /* ---- On a holder ---- */
 
 static const char *why_away(const struct route *r)
 {
-    return r->unheard[0] ? r->unheard : r->unmoved[0] ? r->unmoved : ELSEWHERE;
+    return r->where_error[0] ? r->where_error : r->move_error[0] ? r->move_error : ELSEWHERE;
 }
 
 static void print_arrival(const struct route *r, const struct resource_context *c)
 {
     const struct attach *a = &r->attach;
-    const uint64_t took_ms = mono_now_ms() - r->missed_at;
+    const uint64_t took_ms = mono_now_ms() - r->away_since;
 
     ctl_note(c->ctl, "raftctl: lock: the provider routes the address to this host, after %s",
              human_duration_text(took_ms).text);
@@ -180,43 +180,43 @@ static void print_arrival(const struct route *r, const struct resource_context *
 
 static void print_route_change(struct route *r, const struct resource_context *c, bool is_away)
 {
-    if (is_away && !r->missed_at) {
-        r->missed_at = mono_now_ms();
+    if (is_away && !r->away_since) {
+        r->away_since = mono_now_ms();
         ctl_note(c->ctl, "raftctl: lock: " ELSEWHERE ", so it is moved");
-    } else if (!is_away && r->missed_at) {
+    } else if (!is_away && r->away_since) {
         print_arrival(r, c);
-        r->missed_at = 0;
-        r->unmoved[0] = 0;
+        r->away_since = 0;
+        r->move_error[0] = 0;
     }
 }
 
 /* Advances a holder's calls of --attach, and reports whether the address has arrived or timed out.
  * The report is repeated if a pause or the units have cleared the reason, because the supervisor
  * keeps only one. */
-static void follow(struct route *r, const struct resource_context *c, bool is_first)
+static void update_holder(struct route *r, const struct resource_context *c, bool is_first)
 {
-    const enum attach_status status = advance(r, c);
+    const enum attach_status status = step_attach(r, c);
     const bool is_away = status != ATTACH_ARRIVED;
-    const char *ailment = is_away ? why_away(r) : "";
+    const char *unready_reason = is_away ? why_away(r) : "";
 
     print_route_change(r, c, is_away);
     if (status == ATTACH_FAILED) {
         (void)ctl_fail(&r->resource.error, -RD_ENOT_READY,
                        "the address did not arrive within %s: %s. " ADVICE,
-                       human_duration_text(attach_timeout_ms(&r->attach)).text, ailment);
+                       human_duration_text(attach_timeout_ms(&r->attach)).text, unready_reason);
         struct trouble *trouble = resource_report_error(&r->resource, EVENT_FAILED);
-        trouble->is_routine = trouble->may_pass = true;
+        trouble->is_routine = trouble->is_transient = true;
         trouble->ending = ENDING_ATTACH_TIMEOUT;
-        trouble->public_why = "the address did not arrive in time";
-    } else if (is_first || strcmp(ailment, r->ailment) != 0 ||
-               (is_away && !c->supervisor->tenure.ailment[0])) {
+        trouble->public_reason = "the address did not arrive in time";
+    } else if (is_first || strcmp(unready_reason, r->unready_reason) != 0 ||
+               (is_away && !c->supervisor->tenure.unready_reason[0])) {
         struct supervisor_event *up = resource_report(&r->resource, EVENT_UP);
 
-        (void)snprintf(r->ailment, sizeof r->ailment, "%s", ailment);
+        (void)snprintf(r->unready_reason, sizeof r->unready_reason, "%s", unready_reason);
         up->is_starting = is_away;
         up->prints_own_messages = true;
-        up->trouble.text = r->ailment;
-        up->trouble.public_why = r->unheard[0] || r->unmoved[0] ? "--attach fails" : NULL;
+        up->trouble.text = r->unready_reason;
+        up->trouble.public_reason = r->where_error[0] || r->move_error[0] ? "--attach fails" : NULL;
     }
 }
 
@@ -226,9 +226,9 @@ static void start(struct resource *resource, struct resource_context *c)
 
     read_reports(r, c);
     attach_hold(&r->attach, mono_now_ms());
-    r->missed_at = 0;
-    r->unmoved[0] = 0;
-    follow(r, c, true);
+    r->away_since = 0;
+    r->move_error[0] = 0;
+    update_holder(r, c, true);
 }
 
 static void renew(struct resource *resource, struct resource_context *c)
@@ -242,11 +242,11 @@ static void renew(struct resource *resource, struct resource_context *c)
 
 /* Ends a holder's calls of --attach. This happens when the stop begins, and not only after the
  * program's grace period (A6). */
-static void dismiss(struct route *r)
+static void end_calls(struct route *r)
 {
     if (r->attach.holds) {
         attach_release(&r->attach, mono_now_ms());
-        subprocess_dismiss(&r->runner);
+        subprocess_ask_to_exit(&r->runner);
         r->resource.due = ctl_deadline(END_MS);
     }
 }
@@ -271,10 +271,10 @@ static void turn(struct resource *resource, struct resource_context *c)
     const struct supervisor *s = c->supervisor;
 
     if (s->phase < PHASE_STOPPING && r->attach.holds && !c->job.is_ending) {
-        follow(r, c, false);
+        update_holder(r, c, false);
         return;
     }
-    dismiss(r);
+    end_calls(r);
     await_end(r);
     if (!r->runner.pid && s->tenure.resources[resource->number] == RESOURCE_STOPPING) {
         (void)resource_report(resource, EVENT_DOWN);
@@ -284,7 +284,7 @@ static void turn(struct resource *resource, struct resource_context *c)
 static void stop(struct resource *resource, struct resource_context *c)
 {
     (void)c;
-    dismiss(resource->self);
+    end_calls(resource->self);
 }
 
 /* ---- The options ---- */
@@ -301,7 +301,7 @@ static void reload(struct resource *resource, struct resource_context *c)
     struct route *r = resource->self;
     const struct attach_rules rules = rules_of(c->inv);
 
-    attach_retune(&r->attach, &rules, mono_now_ms());
+    attach_set_rules(&r->attach, &rules, mono_now_ms());
 }
 
 int route_check_options(const struct invocation *inv, struct ctl_error *e)
@@ -312,14 +312,14 @@ int route_check_options(const struct invocation *inv, struct ctl_error *e)
     if (inv->set[idle] && !inv->set[OPT_ATTACH]) {
         (void)ctl_fail(e, -RD_EUSAGE, "--%s has no effect without a script. Add --attach SCRIPT",
                        ctl_options[idle].name);
-        return lock_file_blame(inv, inv->line[idle], e);
+        return lock_file_locate_error(inv, inv->line[idle], e);
     }
     if (inv->set[OPT_ATTACH] && inv->addresses.count && inv->set[OPT_TTL] &&
         ttl_is_short(inv->number[OPT_TTL])) { /* A8 */
         (void)ctl_fail(e, -RD_EINVALID,
                        "--attach with --address does not work with a TTL below 3s, because a new "
                        "holder then has to look for the previous one. Use --ttl 3s or more");
-        return lock_file_blame(inv, inv->line[OPT_TTL], e);
+        return lock_file_locate_error(inv, inv->line[OPT_TTL], e);
     }
     return 0;
 }

@@ -18,9 +18,9 @@ struct route {
     struct attach_runner_command command; /* the last command to the runner */
     mono_ms overdue_at;               /* the runner has to report by then */
     /* why the last `where` and the last `move` failed */
-    char unheard[ROUTE_WHY_SIZE], unmoved[ROUTE_WHY_SIZE];
-    char ailment[ROUTE_WHY_SIZE]; /* the reported reason for not being ready; "" if none */
-    mono_ms missed_at;            /* when it was printed that the address is elsewhere; or 0 */
+    char where_error[ROUTE_WHY_SIZE], move_error[ROUTE_WHY_SIZE];
+    char unready_reason[ROUTE_WHY_SIZE]; /* the reported reason for not being ready; "" if none */
+    mono_ms away_since;            /* when it was printed that the address is elsewhere; or 0 */
 };
 
 /* Rejects options that conflict with --attach, or that need it. Returns 0, or an error. */

@@ -19,7 +19,7 @@
 
 /* Returns a hash of the host name, the script and the addresses. It is stored with the answer,
  * which does not apply to another address, or to a host with a clone of this disk. */
-static uint64_t subject_of(const struct invocation *inv)
+static uint64_t hash_of_setup(const struct invocation *inv)
 {
     char host[HOST_NAME_MAX + 1] = "";
 
@@ -43,8 +43,8 @@ void route_cache_open(struct route_cache *m, const struct invocation *inv)
     *m = (struct route_cache){0};
     if (parent && strcmp(parent + strlen(PARENT), inv->args[0]) == 0) {
         m->dir = dir;
-        (void)snprintf(m->text, sizeof m->text, "here %016" PRIx64 "\n", subject_of(inv));
-        m->is_here = gate_get(dir, NAME, &stored) == 0 && strcmp(buf_str(&stored), m->text) == 0;
+        (void)snprintf(m->text, sizeof m->text, "here %016" PRIx64 "\n", hash_of_setup(inv));
+        m->is_here = gate_read_file(dir, NAME, &stored) == 0 && strcmp(buf_str(&stored), m->text) == 0;
     }
     buf_done(&stored);
 }
@@ -56,12 +56,12 @@ static int store(const struct route_cache *m, bool is_here)
     struct buf text = BUF_INIT;
 
     if (!is_here) {
-        gate_remove(m->dir, NAME);
+        gate_remove_file(m->dir, NAME);
         return fd_sync_dir(AT_FDCWD, m->dir);
     }
     int code = gate_make_directories(m->dir);
     buf_put_str(&text, m->text);
-    code = code ? code : gate_put(m->dir, NAME, &text);
+    code = code ? code : gate_write_file(m->dir, NAME, &text);
     buf_done(&text);
     return code;
 }
@@ -73,7 +73,7 @@ static void run(void *cache)
     const struct route_cache *m = cache;
     bool is_here = m->is_here;
 
-    spawn_rename(m->how, "exec-memo");
+    spawn_set_title(m->how, "exec-memo");
     do {
         while (recv(SUBPROCESS_SOCKET, &is_here, sizeof is_here, MSG_DONTWAIT) > 0) {
         }

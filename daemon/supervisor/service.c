@@ -71,9 +71,9 @@ static void write_record(const struct service *s, const struct resource_context 
     if (s->has_resources) {
         put_resources(s, c->inv, &words);
     }
-    const int code = s->entered ? gate_put(s->dir, "record", &words) : 0;
+    const int code = s->entered ? gate_write_file(s->dir, "record", &words) : 0;
     if (code || !s->entered) {
-        gate_remove(s->dir, "record");
+        gate_remove_file(s->dir, "record");
     }
     if (code) {
         ctl_warn("lock",
@@ -96,7 +96,7 @@ bool service_read_record(const struct service *s, struct invocation *inv)
     struct invocation record;
     uint32_t count = 0;
 
-    if (gate_get(s->dir, "record", &text) || !text.size || text.data[text.size - 1]) {
+    if (gate_read_file(s->dir, "record", &text) || !text.size || text.data[text.size - 1]) {
         return false;
     }
     for (size_t at = 0; at < text.size && count < WORDS_MAX; at += strlen(words[count++]) + 1) {
@@ -124,10 +124,10 @@ static void add_to_status(char *status, size_t size, const char *words, const ch
     }
 }
 
-void service_follow(struct service *s, const struct resource_context *c)
+void service_update(struct service *s, const struct resource_context *c)
 {
     const struct supervisor *v = c->supervisor;
-    const uint64_t entered = v->phase == PHASE_DONE ? 0 : v->tenure.entered;
+    const uint64_t entered = v->phase == PHASE_DONE ? 0 : v->tenure.entry_revision;
     const bool has_resources = entered && v->tenure.started;
     char status[sizeof s->systemd.status_last];
 

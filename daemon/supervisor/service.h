@@ -24,7 +24,7 @@ struct service {
  * If there is no command, raftctl also takes over the notifications to systemd. */
 void service_open(struct service *s, const struct invocation *inv,
                   const struct addresses *addresses);
-void service_follow(struct service *s,
+void service_update(struct service *s,
                     /* call after each step, before its effects */
                     const struct resource_context *c);
 

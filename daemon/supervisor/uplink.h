@@ -31,7 +31,7 @@ struct uplink { /* the caller sets the first three fields, and the rest to zeros
 };
 
 /* Returns true if the error is transient, so that the next attempt may succeed. */
-bool uplink_may_pass(int code);
+bool uplink_is_transient(int code);
 
 fill_fn uplink_fill_preferred; /* the member of --prefer, if that is given */
 

@@ -60,7 +60,7 @@ static bool is_lost(const struct raft_msg *m)
     if (m->type != RAFT_MSG_APPEND || step.kind == WAKE || step.kind == READ) {
         return m->type <= RAFT_MSG_PRE_VOTE_REPLY;
     }
-    return m->to != step.b || m->behind || step.kind != (m->entries_count ? RESEND : BEAT);
+    return m->to != step.b || m->keep_order || step.kind != (m->entries_count ? RESEND : BEAT);
 }
 
 /* Without `wide`, a pre-vote is one step. With `b`, it reaches no node in a later term. */
@@ -281,9 +281,9 @@ static void offer_for_host(const host *h)
     offer(TRIM, h->id, 0, r->commit > h->state.index && r->commit <= r->saved && !h->piece.type);
     offer(CRASH, h->id, 0, r->term);
     offer(WIPE, h->id, 0, r->term && role_in(&w.members, h) != RAFT_VOTER);
-    offer(HINT, h->id, r->leader_contact.leader, r->leader_contact.leader && r->gone != r->leader_contact.leader);
+    offer(HINT, h->id, r->leader_contact.leader, r->leader_contact.leader && r->gone_leader != r->leader_contact.leader);
     offer(RETIRE, h->id, 0, !r->retiring && !LEADS(h));
-    offer(RELEASE, h->id, 0, r->claim_held);
+    offer(RELEASE, h->id, 0, r->claim_held_until);
     offer(WRITE, h->id, h->id, LEADS(h));
     offer(READ, h->id, w.commit, r->leader);
     offer(TRANSFER, h->id, 0, LEADS(h));

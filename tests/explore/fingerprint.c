@@ -43,8 +43,8 @@ void fingerprint_init(void)
         X(changes_capacity) X(peers_capacity) X(reads_capacity) X(applied_before) X(term_start)
         /* The functions below count it, where it matters: */
         X(state) X(leader) X(vote) X(commit) X(votes) X(votes_count) X(pre_votes) X(peers) X(reads)
-        X(transfer) X(seq) X(asked_after) X(leader_contact.at) X(leader_contact.leader) X(gone) X(refuse_until)
-        X(vote_until) X(election_deadline) X(heartbeat_deadline) X(claim_issued_until) X(claim_held)
+        X(transfer) X(seq) X(round_start_seq) X(leader_contact.at) X(leader_contact.leader) X(gone_leader) X(refuse_until)
+        X(vote_until) X(election_deadline) X(heartbeat_deadline) X(claim_issued_until) X(claim_held_until)
         X(claims_given) X(claims_received) X(claims_before)
         /* Left out: */
         X(now) X(seq_start) X(saves_taken) X(saves_done) X(hard_taken) X(takeover_ms) X(timing)
@@ -53,9 +53,9 @@ void fingerprint_init(void)
     MASK(of_transfer, transfer, X(seq) X(deadline) X(waits_until) X(claims_end) X(stop_began) X(stop_by))
     MASK(of_peer, progress,
         X(address) X(state) X(next) X(probed) X(probed_seq) X(commit_sent) X(ack_seq) X(ack_stamp)
-        X(contact) X(cut_seq) X(had_all_at) X(removal_sent_seq) X(window_count)
+        X(contact) X(link_down_seq) X(had_all_at) X(removal_sent_seq) X(window_count)
         /* Left out: */
-        X(answer_ms) X(beats) X(moved) X(append_ms) X(round_last) X(round_began) X(round_from)
+        X(answer_ms) X(unanswered_heartbeats) X(progressed_at) X(append_ms) X(round_last) X(round_began) X(round_from)
         X(round_took) X(round_size) X(leaving_until) X(window) X(window_head) X(window_bytes))
     MASK(of_read, pending_read, X(token) X(stamp) X(need_seq))
     MASK(of_message, raft_msg, X(cluster) X(seq) X(stamp) X(hint) X(hold_ms) X(entries) X(data))
@@ -143,9 +143,9 @@ static uint64_t hash_times(const host *h)
 {
     const struct raft *r = h->raft;
 
-    return MIX(age(r->leader_contact.at, 2 * T), r->leader_contact.leader, r->gone, until(r->refuse_until),
+    return MIX(age(r->leader_contact.at, 2 * T), r->leader_contact.leader, r->gone_leader, until(r->refuse_until),
                until(r->vote_until), until(LEADS(h) ? r->heartbeat_deadline : r->election_deadline),
-               until(r->claim_issued_until), until(r->claim_held), until(claims_after(r)),
+               until(r->claim_issued_until), until(r->claim_held_until), until(claims_allowed_from(r)),
                options[O_releases] ? MIX(until(r->claims_given.until), until(r->claims_before)) : 0,
                until(w.of[h->id].claim_until));
 }
@@ -207,7 +207,7 @@ static uint64_t hash_queued(const struct raft_msg *m)
     for (const struct raft_msg *x = w.g.queue; x < m && !IS_HELD(m); x++) {
         place += !IS_HELD(x) && x->from == m->from && x->to == m->to;
     }
-    return MIX(hash_message(m), place, w.of[issuer].busy, answers_since(r, m, r->asked_after),
+    return MIX(hash_message(m), place, w.of[issuer].busy, answers_since(r, m, r->round_start_seq),
                p && m->seq >= p->probed_seq, r->reads_count && m->seq >= r->reads->need_seq,
                r->state == RAFT_CANDIDATE ? w.leader_of[r->term] : 0);
 }

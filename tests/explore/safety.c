@@ -85,7 +85,7 @@ static void check_leader(const host *h)
     require(r->term == w.newest_led || !raft_read_lease_remaining(r, w.g.now),
             "lease: reads are served after a later election (invariant 15)");
     check_claim(h, w.g.now);
-    check_claim(h, mono_later(w.g.now, claims_after(r)));
+    check_claim(h, mono_later(w.g.now, claims_allowed_from(r)));
 }
 
 void safety_check(const host *changed)

@@ -43,7 +43,7 @@ static void check_round_trip(const ProtobufCMessage *message)
     transcode_out(message, &text);
     rd_assert(transcode_size(message) == text.size);
     rd_assert(
-        transcode_in(cursor_over(text.data, text.size), message->descriptor, 1, &again, &why) == 0);
+        transcode_from_json(cursor_over(text.data, text.size), message->descriptor, 1, &again, &why) == 0);
     struct buf before = packed(message), after = packed(again.items[0]);
     rd_assert(key_compare(before.data, before.size, after.data, after.size) == 0);
     buf_done(&before);
@@ -240,7 +240,7 @@ static void check_body(const struct etcd_method *method, const char *body, size_
     uint32_t count_max = method->method.flags & METHOD_MANY ? GATEWAY_MESSAGES_MAX : 1;
     struct buf why = BUF_INIT;
     struct messages in = {0};
-    int code = transcode_in(cursor_over(body, size), method->request, count_max, &in, &why);
+    int code = transcode_from_json(cursor_over(body, size), method->request, count_max, &in, &why);
 
     check_scanner(body, size);
     rd_assert(why.size ? code == -RD_EINVALID : code == 0 || code == -RD_ETOO_LARGE);

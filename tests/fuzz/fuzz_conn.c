@@ -61,7 +61,7 @@ static int decode(const struct frame *f, struct peer_msg *out)
 {
     int code = peer_decode(f, out);
 
-    if (code == 0 && !out->is_summed) {
+    if (code == 0 && !out->has_checksum) {
         peer_msg_done(out);
         return -RD_ECORRUPT;
     }
@@ -168,7 +168,7 @@ static size_t put_all(struct queue *q, const struct buf *messages, struct lanes 
         rd_assert(queue_bytes(q) == before + (fits ? f.total : 0));
         if (fits) {
             buf_put(&in->bytes[lane], messages->data + at, f.total);
-            frame_check_head(in->bytes[lane].data + in->bytes[lane].size - f.total);
+            frame_add_head_crc(in->bytes[lane].data + in->bytes[lane].size - f.total);
             frames++;
         }
         peer_msg_done(&msg);

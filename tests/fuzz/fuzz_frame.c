@@ -98,7 +98,7 @@ static void write_again(const uint8_t *data, const struct frame *f)
     buf_put(&b, f->payload, f->payload_size);
     frame_end(&b, at);
     if (f->flags) {
-        frame_check_head(b.data + 1);
+        frame_add_head_crc(b.data + 1);
     }
     rd_assert(b.size == 1 + f->total && memcmp(b.data + 1, data, f->total) == 0);
     buf_done(&b);

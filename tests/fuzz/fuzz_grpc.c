@@ -126,7 +126,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     } else {
         send_raw(c, how & IN_PIECES);
     }
-    if (!desk.calls.entrances->is_draining) {
+    if (!desk.calls.frontends->is_draining) {
         frames_open(100);
         send_begin(1, "/grpc.health.v1.Health/Check", "");
         message(1, cursor_over("", 0));

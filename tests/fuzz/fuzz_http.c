@@ -41,7 +41,7 @@ static void check_request(const struct http_message *m)
 
     rd_assert(m->path <= m->query && m->query < m->fields && m->body.size <= BODY_MAX);
     if (message_header(m, "Transfer-Encoding")) {
-        rd_assert(!length && !m->is_old);
+        rd_assert(!length && !m->is_http_1_0);
     } else {
         rd_assert(m->body.size == (length ? strtoull(length, NULL, 10) : 0));
     }

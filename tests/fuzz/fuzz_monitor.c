@@ -115,7 +115,7 @@ static void turn(mono_ms passed)
     }
     room.asked_count = 0;
     monitor_turn(room.monitor, room.now);
-    rd_assert(monitor_due(room.monitor) > room.now || !TAILQ_EMPTY(&room.monitor->fresh));
+    rd_assert(monitor_due(room.monitor) > room.now || !TAILQ_EMPTY(&room.monitor->new_calls));
 }
 
 static int connect_to_it(void)

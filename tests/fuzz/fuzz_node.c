@@ -105,7 +105,7 @@ static void check_answers(struct world *w, const struct node_out *out)
         rd_assert(a->token > 0 && a->token <= w->tokens && !w->answered[a->token] &&
                   !w->cancelled[a->token]);
         rd_assert(a->code <= 0 && utf8_is_valid(a->message, strlen(a->message)));
-        w->answered[a->token] = !a->more;
+        w->answered[a->token] = !a->is_progress;
     }
 }
 
@@ -513,7 +513,7 @@ static void disk_works(struct world *w, struct cursor *in)
 /* The batch that was being written is on disk. */
 static void rows_are_written(struct world *w)
 {
-    if (w->checkpoint->anew) {
+    if (w->checkpoint->replaces_all) {
         state_rows_clear(&w->rows);
     }
     state_rows_append(&w->rows, &w->checkpoint->rows);
@@ -546,7 +546,7 @@ static void happen(struct world *w, struct cursor *in)
 
     switch (how & 7) {
     case 0:
-        node_disk(w->node, how & 16);
+        node_set_disk_stalled(w->node, how & 16);
         break;
     case 1:
         node_set_space(w->node, &room);

@@ -72,7 +72,7 @@ static struct state *restarted(const struct state *old, struct state_rows *rows,
     rd_assert(state_load_done(s, state_index(old), 1, state_revision(old), state_digest(old)) == 0);
     if (has_summary) {
         saved_for_checkpoint(old, &summary);
-        saved_take(s, summary.data, summary.size, false);
+        saved_restore(s, summary.data, summary.size, false);
     }
     buf_done(&summary);
     return s;

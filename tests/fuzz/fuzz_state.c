@@ -273,7 +273,7 @@ static void apply(struct world *w, const void *data, size_t size)
     check_result(w, &r, revision + (level == 1 && state_level(w->state) > 1));
     rd_assert((r.code == 0 && !r.repeated) || bytes == state_bytes(w->state));
     rd_assert(state_digest(w->state) == state_digest(w->twin));
-    if (state_command_decode(data, size, &c) == 0 && state_recall(w->state, &c.request, &other)) {
+    if (state_command_decode(data, size, &c) == 0 && state_find_result(w->state, &c.request, &other)) {
         other.repeated = r.repeated;
         same_result(&r, &other);
     }
@@ -412,8 +412,8 @@ static void apply_raw(struct world *w, struct cursor *c)
 static void skip(struct world *w, struct cursor *c)
 {
     w->index += 1 + cursor_u8(c);
-    state_skip(w->state, w->index, w->term);
-    state_skip(w->twin, w->index, w->term);
+    state_skip_entry(w->state, w->index, w->term);
+    state_skip_entry(w->twin, w->index, w->term);
 }
 
 static void forget(struct world *w, struct cursor *c)
@@ -424,8 +424,8 @@ static void forget(struct world *w, struct cursor *c)
         return;
     }
     w->forgotten++;
-    state_forget(w->state, node, &w->rows);
-    state_forget(w->twin, node, NULL);
+    state_forget_requests(w->state, node, &w->rows);
+    state_forget_requests(w->twin, node, NULL);
     rd_assert(state_digest(w->state) == state_digest(w->twin));
 }
 

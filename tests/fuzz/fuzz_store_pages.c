@@ -57,7 +57,7 @@ void log_exit(int status)
     _exit(status);
 }
 
-void last_words_say(const char *words)
+void last_words_print(const char *words)
 {
     (void)fprintf(stderr, "%s\n", words);
 }

@@ -89,7 +89,7 @@ static struct raft_change change_of(const struct golden *g, const char *kind, co
     static const char *const names[RAFT_CHANGE_COUNT] = {
         [RAFT_CHANGE_ADD] = "add",         [RAFT_CHANGE_PROMOTE] = "promote",
         [RAFT_CHANGE_DEMOTE] = "demote",   [RAFT_CHANGE_REMOVE] = "remove",
-        [RAFT_CHANGE_ADDRESS] = "address", [RAFT_CHANGE_TAKE_UP] = "take-up"};
+        [RAFT_CHANGE_ADDRESS] = "address", [RAFT_CHANGE_ACCEPT_INVITE] = "take-up"};
 
     for (unsigned i = 1; i < RAFT_CHANGE_COUNT; i++) {
         size_t size = strlen(names[i]);

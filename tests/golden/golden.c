@@ -110,7 +110,7 @@ static struct blob *past_payload(struct raft_membership *m, const struct golden_
     e->type = RAFT_ENTRY_MEMBERSHIP;
     if (e->index > 1) {
         struct raft_reason why;
-        rd_assert(membership_refuses(m, &of->change, &why) == 0);
+        rd_assert(membership_check_change(m, &of->change, &why) == 0);
         membership_apply(m, &of->change, e->index);
     }
     return membership_encode(m);
@@ -624,7 +624,7 @@ void golden_members(struct golden *g, raft_id id)
             buf_printf(&text, " store=%u.%u", t->store.bytes[0], t->store.bytes[1]);
         }
     }
-    for (uint32_t i = 0; raft_leaving(r, i, &other, &address); i++) {
+    for (uint32_t i = 0; raft_removed_peer_at(r, i, &other, &address); i++) {
         buf_printf(&text, "%s %" PRIu32, i ? "," : "; still tells", other);
     }
     golden_say(g, "%" PRIu32 " knows %s membership %" PRIu64 ":%s", id,

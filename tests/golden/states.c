@@ -102,7 +102,7 @@ void golden_install(struct golden *g, raft_id id, bool told)
 void golden_needs(struct golden *g, raft_id id)
 {
     const struct raft *r = g->cores[id].raft;
-    raft_index needed = raft_needed(r);
+    raft_index needed = raft_entries_needed_after(r);
     struct buf text = BUF_INIT;
     raft_id who;
 

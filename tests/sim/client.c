@@ -373,7 +373,7 @@ static void answer_change(struct sim *s, struct sim_host *h, struct sim_op *op,
                           const struct node_answer *a)
 {
     outcome_answer(s, h, op, a);
-    if (a->more) {
+    if (a->is_progress) {
         return;
     }
     if (op->client == SIM_BY_FINAL && a->code == 0) {
@@ -390,7 +390,7 @@ void client_answer(struct sim *s, struct sim_host *h, const struct node_answer *
     struct sim_op *op = &s->ops[a->token - 1];
 
     sim_trace(s, h, "answers operation %llu: %s %s", (unsigned long long)a->token - 1,
-              a->more   ? "goes on"
+              a->is_progress   ? "goes on"
               : a->code ? err_name(a->code)
                         : "done",
               a->message);

@@ -274,7 +274,7 @@ static struct call *native(struct attempt *a, enum native_op op, uint64_t wait_m
                               .lease = a->ttl_ms ? 0 : a->lease,
                               .ttl_ms = a->ttl_ms};
 
-    return native_call(a->host->calls->entrances, &native_methods[op], &r,
+    return native_call(a->host->calls->frontends, &native_methods[op], &r,
                        &(struct native_options){.wait_ms = wait_ms}, &sink, a);
 }
 
@@ -311,11 +311,11 @@ static ProtobufCBinaryData bytes_of(const char *text)
 static struct call *etcd(struct attempt *a, const char *path)
 {
     const struct etcd_method *m = etcd_find(path);
-    struct call *call = call_new(a->host->calls->entrances, &m->method, &sink, a);
+    struct call *call = call_new(a->host->calls->frontends, &m->method, &sink, a);
     struct pool pool = {0};
     void *request = etcd_new(&pool, m->request);
 
-    call_feed(call, request, pool);
+    call_add_request(call, request, pool);
     return call;
 }
 

@@ -108,7 +108,7 @@ static sim_us time_to_work(struct sim *s)
 static void start(struct copy *c, uint32_t number)
 {
     struct sim *s = c->sim;
-    const bool is_program = supervisor_has_program(&c->supervisor);
+    const bool is_program = supervisor_has_started_program(&c->supervisor);
 
     c->parts[number] =
         (struct part){.term_at = SIM_NEVER,
@@ -207,7 +207,7 @@ static void report(struct copy *c, uint32_t number)
         p->up_at = SIM_NEVER;
         event.is_starting = c->fails_check && number == 0;
     } else if (c->fails_check && number == 0 && !p->is_stopped && !sim_dice(s, 4)) {
-        event.type = EVENT_AILS;
+        event.type = EVENT_CHECK_FAILED;
         event.began = copy_clock(c);
     } else if (p->is_stopped && !sim_dice(s, 20)) {
         event.type = EVENT_STUCK;
@@ -269,7 +269,7 @@ static struct supervisor_settings any_settings(struct copy *c)
     }
     if (c->kind == &claim_of_lock) {
         settings.ttl_ms -= 1000 * sim_dice(s, 3);
-        settings.stays = sim_dice(s, 2);
+        settings.rejoins_queue = sim_dice(s, 2);
         settings.check_age_ms = sim_dice(s, 2) * 500;
         settings.prefer_ms = 200 + sim_dice(s, 2000);
         c->preferred = (uint32_t)sim_dice(s, 3);
@@ -310,7 +310,7 @@ static void kill_raftctl(struct copy *c, bool is_all)
             mono_earlier(c->parts[i].ends_at, traits->survives_cgroup ? SIM_NEVER : s->now + left);
     }
     copy_end(c);
-    if (is_all && c->tie.names_group) {
+    if (is_all && c->tie.binds_to_cgroup) {
         c->tie_ends_at = s->now + (sim_us)(c->tie.linger_ms * 1000.0 / c->host->rate);
     } else if (!is_all && c->has_guardian) {
         c->has_guardian = false;
@@ -385,7 +385,7 @@ void copies_disturb(struct sim *s)
         sim_trace(s, c->host, "a copy is frozen");
         c->frozen_until = s->now + sim_dice(s, 5000000);
     } else if (dice == 3 && runs && c->supervisor.phase < PHASE_STOPPING &&
-               !supervisor_has_program(&c->supervisor)) {
+               !supervisor_has_started_program(&c->supervisor)) {
         copy_tell(c, &(struct supervisor_event){.type = EVENT_SIGNAL, .signal = 15});
     } else if (dice == 4 && host_is_up(c->host)) {
         copy_operate(c, sim_dice(s, 3) ? NATIVE_MOVE : NATIVE_EVICT);

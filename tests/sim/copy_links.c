@@ -52,7 +52,7 @@ static void lose_link(struct copy *c)
     c->link = c->requests.count = 0;
     post(c, &c->events)->event = (struct supervisor_event){
         .type = EVENT_LINK_DOWN,
-        .trouble = {.code = -RD_EDAEMON, .may_pass = true, .text = "no raftd"}};
+        .trouble = {.code = -RD_EDAEMON, .is_transient = true, .text = "no raftd"}};
 }
 
 void copy_connect(struct copy *c)
@@ -238,7 +238,7 @@ static void read_answer(const void *json, struct parcel *p)
     a->is_drained = tenants_field(json, "\"drained\":true");
     a->pause = tenants_field(json, "\"paused\":{") ? "it is paused" : NULL;
     a->is_paused_here = tenants_field(json, "\"paused_here\":true");
-    a->is_outdone = tenants_field(json, "\"outdone\":true");
+    a->has_better_candidate = tenants_field(json, "\"outdone\":true");
     a->is_last_resort = tenants_field(json, "\"last_resort\":true");
     a->is_preferred = tenants_field(json, "\"preferred\":true");
 }
@@ -265,7 +265,7 @@ static void on_end(void *call, const void *json, const struct call_error *error)
 
     if (p && error) {
         p->event.trouble = (struct trouble){
-            .code = error->code, .may_pass = error->code != -RD_ENO_LEASE, .text = "refused"};
+            .code = error->code, .is_transient = error->code != -RD_ENO_LEASE, .text = "refused"};
         p->event.answer.is_evicted = error->json && strstr(error->json, "evicted");
     } else if (p && json) {
         read_answer(json, p);
@@ -310,12 +310,12 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
         return;
     }
     struct admin_request r = {
-        .key = op == NATIVE_REVOKE && !q->only_entry ? NULL : blob_copy(c->name, strlen(c->name)),
+        .key = op == NATIVE_REVOKE && !q->only_if_revision ? NULL : blob_copy(c->name, strlen(c->name)),
         .value = blob_copy("v", 1),
         .lease = q->lease,
         .ttl_ms = q->ttl_ms,
-        .fence_set = q->only_entry || q->fence,
-        .fence = q->only_entry | q->fence,
+        .fence_set = q->only_if_revision || q->fence,
+        .fence = q->only_if_revision | q->fence,
         .member_id = !link               ? 0
                      : op == NATIVE_MOVE ? h->id
                                          : c->preferred,
@@ -329,7 +329,7 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
     host_begin(c->sim, h);
     calls_begin(h->calls, host_clock(c->sim, h));
     *k = (struct copy_call){.copy = c, .link = link, .to = q->type};
-    k->call = native_call(h->calls->entrances, &native_methods[op], &r, &(struct native_options){0},
+    k->call = native_call(h->calls->frontends, &native_methods[op], &r, &(struct native_options){0},
                           &sink, k);
     calls_start(k->call);
     host_end(c->sim, h);

@@ -57,7 +57,7 @@ static void ask(struct copy *c, bool resumes, bool stops)
     host_begin(c->sim, h);
     calls_begin(h->calls, host_clock(c->sim, h));
     p->call =
-        native_call(h->calls->entrances, &native_methods[resumes ? NATIVE_RESUME : NATIVE_PAUSE],
+        native_call(h->calls->frontends, &native_methods[resumes ? NATIVE_RESUME : NATIVE_PAUSE],
                     &r, &(struct native_options){0}, &sink, p);
     calls_start(p->call);
     host_end(c->sim, h);

@@ -68,7 +68,7 @@ void engine_stop(struct sim *s, struct sim_host *h)
 void engine_drain(struct sim_host *h)
 {
     if (h->calls) {
-        calls_drain(h->calls->entrances);
+        calls_drain(h->calls->frontends);
     }
 }
 
@@ -110,7 +110,7 @@ static void mark(struct sim *s, struct attempt *a)
     if (op->kind == SIM_OP_CAMPAIGN) {
         const struct state_op *last = &txn.ops[--txn.ops_count];
 
-        rd_assert(own_is_key(last->key, last->key_size));
+        rd_assert(is_internal_key(last->key, last->key_size));
     }
     txn.compares[txn.compares_count++] = txn.compares[0];
     txn.compares[0] = owners_mark(s, op);

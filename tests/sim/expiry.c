@@ -96,7 +96,7 @@ static void note_asked(struct sim *s, const struct sim_host *h, const struct pee
         struct sim_op *op = keepalive_of(s, h, i);
 
         for (uint32_t k = 0; op && k < m->count; k++) {
-            if (m->items[k].keep && m->items[k].id == op->lease) {
+            if (m->items[k].renews && m->items[k].id == op->lease) {
                 op->asked_in = m->is_reply ? op->asked_in : h->view.term;
                 op->asked_at = h->expiry.turn_at;
             }
@@ -117,7 +117,7 @@ void expiry_hears(struct sim *s, struct sim_host *h, raft_id from, const struct 
         return;
     }
     for (uint32_t i = 0; i < m->count; i++) {
-        if (m->items[i].keep) {
+        if (m->items[i].renews) {
             arrives(&h->expiry, m->items[i].id);
         }
     }
@@ -392,7 +392,7 @@ static void check_reply(struct sim *s, struct sim_host *h, const struct peer_lea
                        (ull)item->id, (ull)item->remaining_ms, (ull)item->ttl_s, item->is_ending,
                        (ull)least, (ull)most, (ull)t->ttl_ms, t->is_revoked);
         }
-        if ((item->keep || item->binds) && item->remaining_ms > 0 &&
+        if ((item->renews || item->binds_later_leaders) && item->remaining_ms > 0 &&
             x->stopwatches[item->id].since > t->granted) {
             sim_breaks(s, h, 19, "promises time for the inherited lease %llu without an entry",
                        (ull)item->id);

@@ -157,7 +157,7 @@ void grants_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
         const struct peer_lease *item = &answer->items[i];
         uint64_t ttl_ms = item->ttl_s * 1000;
 
-        if (item->id != (op->lease ? op->lease : i + 1) || item->keep != keep) {
+        if (item->id != (op->lease ? op->lease : i + 1) || item->renews != keep) {
             sim_breaks(s, h, 20, "operation %llu gets the answer to another one",
                        (ull)(op - s->ops));
         }

@@ -267,7 +267,7 @@ static void submit(struct sim *s, struct sim_host *h, const struct node_batch *b
     e->life = h->life;
     e->number = batch->seq;
     h->batch_since = host_clock(s, h);
-    sim_us hangs = stall_after(&h->stall, s->knobs.stall_after / 1000) * 1000;
+    sim_us hangs = stall_limit_ms(&h->stall, s->knobs.stall_after / 1000) * 1000;
     if (done - s->now > hangs) {
         e = sim_push(s, SIM_EV_STALL, s->now + hangs, index);
         e->life = h->life;
@@ -297,7 +297,7 @@ static void persisted(struct sim *s, struct sim_host *h, uint64_t seq)
     node_persisted(h->node, seq);
     if (h->stalled) {
         h->stalled = false;
-        node_disk(h->node, false);
+        node_set_disk_stalled(h->node, false);
     }
 }
 
@@ -327,7 +327,7 @@ static void leave(struct sim *s, struct sim_host *h, const struct node_out *out,
         network_send(s, h, out->sends[i].to, &out->sends[i].msg);
     }
     for (uint32_t i = 0; i < answers; i++) {
-        if (calls_own(out->answers[i].token)) {
+        if (calls_owns_token(out->answers[i].token)) {
             engine_answer(s, h, &out->answers[i]);
         } else if (!s->outage) { /* which does not wait for its hand-overs */
             client_answer(s, h, &out->answers[i]);
@@ -516,7 +516,7 @@ static bool feed(struct sim *s, struct sim_host *h, struct sim_event *e)
         if (h->batch && h->batch->seq == e->number && !h->stalled) {
             sim_trace(s, h, "its disk stalls");
             h->stalled = true;
-            node_disk(h->node, true);
+            node_set_disk_stalled(h->node, true);
         }
         return false;
     case SIM_EV_WAKE:

@@ -41,7 +41,7 @@ static void continue_with(struct sim *s, struct sim_store *store, struct state *
                           struct state_position mark)
 {
     struct outage *o = s->outage;
-    struct node_checkpoint all = {.anew = true, .position = mark};
+    struct node_checkpoint all = {.replaces_all = true, .position = mark};
 
     tenants_recovered(s, state);
     o->evicted.since = s->now;

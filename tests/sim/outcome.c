@@ -276,7 +276,7 @@ void outcome_answer(struct sim *s, struct sim_host *h, const struct sim_op *op,
 {
     struct sim_change *c = &s->changes[op->change];
 
-    if (a->more) {
+    if (a->is_progress) {
         return;
     }
     c->over_at = s->now;

@@ -234,14 +234,14 @@ static const struct act {
     [MAINTENANCE_AWAIT_QUORUM] = {"waits for the quorum", NULL, 2},
     [MAINTENANCE_AWAIT_HOST] = {"waits for its host", NULL, 1},
     [MAINTENANCE_AWAIT_MOVES] = {"waits for its locks", NULL, 1},
-    [MAINTENANCE_TAKE] = {"takes the permit", take, 0},
+    [MAINTENANCE_TAKE_PERMIT] = {"takes the permit", take, 0},
     [MAINTENANCE_DRAIN] = {"drains", drain, 0},
     [MAINTENANCE_HAND_OVER] = {"hands over", hand_over, 0},
     [MAINTENANCE_CONFIRM] = {"confirms the permit", confirm, 0},
     [MAINTENANCE_RUN] = {"runs its command", run, 0},
     [MAINTENANCE_REBOOT] = {"reboots", reboot, 0},
     [MAINTENANCE_UNDRAIN] = {"undrains", undrain, 0},
-    [MAINTENANCE_RETURN] = {"returns the permit", give_back, 0},
+    [MAINTENANCE_RETURN_PERMIT] = {"returns the permit", give_back, 0},
     [MAINTENANCE_BACK_OFF] = {"backs off", back_off, 2},
     [MAINTENANCE_REFUSE] = {"refuses", NULL, 0},
     [MAINTENANCE_GIVE_UP] = {"gives up", give_up, 0},
@@ -308,9 +308,9 @@ static struct maintenance load(const struct site *site)
     }
     return (struct maintenance){.is_resumed = true,
                                 .was_drained = m->was_drained,
-                                .stays = m->stays,
+                                .survives_boot = m->survives_boot,
                                 .is_untouched = m->is_untouched,
-                                .is_by_hand = m->is_by_hand};
+                                .is_manual = m->is_manual};
 }
 
 void command_maintain(struct site *site)

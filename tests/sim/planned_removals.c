@@ -18,7 +18,7 @@ static void take_outcome(struct site *site)
 
     site->removal.facts.outcome = command_has_succeeded(site) ? REMOVAL_SUCCEEDED
                                   : is_refused                ? REMOVAL_REFUSED
-                                                              : REMOVAL_UNHEARD;
+                                                              : REMOVAL_TRY_AGAIN;
 }
 
 static void take_answer(struct site *site)
@@ -31,7 +31,7 @@ static void take_status(struct site *site)
 {
     struct planned_removal *r = &site->removal;
 
-    r->facts.outcome = command_is_still_up(site) ? REMOVAL_SUCCEEDED : REMOVAL_UNHEARD;
+    r->facts.outcome = command_is_still_up(site) ? REMOVAL_SUCCEEDED : REMOVAL_TRY_AGAIN;
     if (command_is_still_up(site)) {
         request_view(site, &r->view);
     }
@@ -47,7 +47,7 @@ static void look_if_answered(struct site *site)
 {
     take_outcome(site);
     if (site->removal.facts.outcome || !command_is_still_up(site)) {
-        site->removal.facts.outcome = REMOVAL_UNHEARD;
+        site->removal.facts.outcome = REMOVAL_TRY_AGAIN;
         decide(site);
     } else {
         look(site);
@@ -84,7 +84,7 @@ static void list(struct site *site)
     struct planned_removal *r = &site->removal;
 
     r->facts.outcome = REMOVAL_SUCCEEDED;
-    r->facts.takes_part = r->facts.holds_units = holder_runs(site);
+    r->facts.holds_or_awaits_lock = r->facts.holds_units = holder_runs(site);
     r->facts.moves = r->is_asked && holder_runs(site) ? REMOVAL_ONE_STOPPING : REMOVAL_NONE_AWAITED;
     site->command.next = decide;
 }
@@ -210,7 +210,7 @@ static void carry_out(struct site *site)
 
     sim_trace(site->sim, site->host, "removal %s", act->name);
     if (r->m.last < REMOVAL_REFUSE_NEWCOMER && !request_is_taken(site)) {
-        r->facts.outcome = REMOVAL_UNHEARD;
+        r->facts.outcome = REMOVAL_TRY_AGAIN;
         site->command.next = decide;
     } else if (act->run) {
         act->run(site);

@@ -139,12 +139,12 @@ static struct member_view member_of(const struct node *n, const struct node_heal
 {
     struct member_view view = {.id = m->id,
                                .is_voter = m->role == RAFT_VOTER,
-                               .is_to_vote = m->auto_promote,
+                               .will_be_promoted = m->auto_promote,
                                .can_write = true,
                                .added_at = m->session};
     struct raft_peer_view peer;
 
-    view.match = node_member_progress(n, m->id, &peer) ? peer.match : 0;
+    view.match_index = node_member_progress(n, m->id, &peer) ? peer.match : 0;
     for (uint32_t i = 0; i < health->count; i++) {
         if (health->members[i].id == m->id) {
             view.can_write = raft_can_write(health->members[i].ability);
@@ -176,8 +176,8 @@ void request_view(const struct site *site, struct cluster_view *out)
     for (uint32_t i = 0; i < out->count; i++) {
         out->members[i] = member_of(n, &health, &m->members[i]);
         for (uint32_t to = 0; to < out->count; to++) {
-            out->members[i].lacks |=
-                (uint32_t)mesh_lacks(&links.mesh, MESH_LASTING, m->members[i].id, m->members[to].id)
+            out->members[i].cannot_reach |=
+                (uint32_t)mesh_lacks_link(&links.mesh, MESH_LASTING, m->members[i].id, m->members[to].id)
                 << to;
         }
     }
@@ -188,7 +188,7 @@ enum maintenance_permit request_whose(const struct site *site)
     const struct permit *permit = &site->command.permit;
     const struct raft_member *m = membership_find(shown(site), permit->member);
 
-    if (!m || !permit_names(permit, m->id, UUID_TEXT(&m->store))) {
+    if (!m || !permit_is_for_member(permit, m->id, UUID_TEXT(&m->store))) {
         return MAINTENANCE_FREE;
     }
     return m->id == site->host->id ? MAINTENANCE_OWN : MAINTENANCE_TAKEN;

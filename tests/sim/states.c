@@ -93,13 +93,13 @@ static void write_row(struct sim_rows *rows, const struct state_rows *from, uint
 void states_write(struct sim_rows *rows, const struct node_checkpoint *checkpoint)
 {
     if (checkpoint->is_staged) {
-        if (checkpoint->anew) {
+        if (checkpoint->replaces_all) {
             state_rows_clear(&rows->staged);
         }
         state_rows_append(&rows->staged, &checkpoint->rows);
         return;
     }
-    if (checkpoint->anew || checkpoint->takes_staged) {
+    if (checkpoint->replaces_all || checkpoint->takes_staged) {
         rows_clear(rows);
     }
     if (checkpoint->takes_staged) {

@@ -97,7 +97,7 @@ static void feed(struct subscriber *c, uint64_t start)
     request->create_request->key = (ProtobufCBinaryData){1, bounds};
     request->create_request->range_end = (ProtobufCBinaryData){1, bounds + 1};
     request->create_request->start_revision = (int64_t)start;
-    call_feed(c->call, request, pool);
+    call_add_request(c->call, request, pool);
 }
 
 static void open_stream(struct sim *s, struct subscriber *c, struct sim_host *h)
@@ -106,7 +106,7 @@ static void open_stream(struct sim *s, struct subscriber *c, struct sim_host *h)
     bool is_anew = c->is_lost || c->recoveries != s->outage->recoveries;
 
     c->host = h;
-    c->call = call_new(h->calls->entrances, &etcd_find("watch")->method, &sink, c);
+    c->call = call_new(h->calls->frontends, &etcd_find("watch")->method, &sink, c);
     c->call->is_duplex = true;
     if (is_anew) {
         c->is_lost = false;

@@ -298,7 +298,7 @@ static void ask(struct errand *e, enum native_op op, answer_taker *take)
         r.member_id = (raft_id)sim_dice(e->sim, e->sim->knobs.hosts + 1);
     }
     sim_trace(e->sim, h, "is asked: call %d, lease %llu", (int)op, (ull)e->lease);
-    calls_start(native_call(h->calls->entrances, &native_methods[op], &r,
+    calls_start(native_call(h->calls->frontends, &native_methods[op], &r,
                             &(struct native_options){.wait_ms = UINT32_MAX}, &sink, e));
     host_end(e->sim, h);
 }
@@ -313,7 +313,7 @@ static void ask_as_in_etcd(struct errand *e, const char *path, answer_taker *tak
     if (!h) {
         return;
     }
-    struct call *call = call_new(h->calls->entrances, &m->method, &sink, e);
+    struct call *call = call_new(h->calls->frontends, &m->method, &sink, e);
     void *request = etcd_new(&pool, m->request);
     if (take == take_campaign) {
         ((Etcd__CampaignRequest *)request)->name = (ProtobufCBinaryData){1, name};
@@ -322,7 +322,7 @@ static void ask_as_in_etcd(struct errand *e, const char *path, answer_taker *tak
         ((Etcd__LeaseId *)request)->id = (int64_t)e->lease;
     }
     sim_trace(e->sim, h, "is asked: %s, lease %llu", path, (ull)e->lease);
-    call_feed(call, request, pool);
+    call_add_request(call, request, pool);
     call_half_close(call);
     calls_start(call);
     host_end(e->sim, h);

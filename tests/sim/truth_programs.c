@@ -164,7 +164,7 @@ struct supervisor_settings program_settings(const struct program *p)
                                         .ttl_ms = TTL_MS,
                                         .grace_ms = way->stays ? GRACE_MS_OF_UNITS : GRACE_MS,
                                         .wait_ms = UINT64_MAX,
-                                        .stays = way->stays,
+                                        .rejoins_queue = way->stays,
                                         .prefer_ms = PREFER_MS,
                                         .check_age_ms = way->is_daemon ? DOUBT_MS : 0,
                                         .resources[WATCHER].is_watched = way->has_check,
@@ -178,7 +178,7 @@ void program_begin_turn(struct program *p)
     struct copy *c = p->copy;
     const bool is_checked = p->service->way->is_daemon;
 
-    if (p->condition == CONDITION_STOPPED && !supervisor_has_program(&c->supervisor)) {
+    if (p->condition == CONDITION_STOPPED && !supervisor_has_started_program(&c->supervisor)) {
         copy_tell(c, &(struct supervisor_event){.type = EVENT_SIGNAL, .signal = 15});
     } else if (p->condition == CONDITION_STOPPED) {
         c->parts[PROGRAM].ends_at = mono_earlier(c->parts[PROGRAM].ends_at, now_of(p));
@@ -232,7 +232,7 @@ static bool judge_check(struct program *p, struct supervisor_event *out)
         *out = (struct supervisor_event){.type = EVENT_UP};
         return !had_passed;
     }
-    out->type = has_failed && !p->service->way->is_daemon ? EVENT_FAILED : EVENT_AILS;
+    out->type = has_failed && !p->service->way->is_daemon ? EVENT_FAILED : EVENT_CHECK_FAILED;
     out->trouble = (struct trouble){.code = -RD_ENOT_READY,
                                     .is_routine = true,
                                     .text = "the check fails",

@@ -162,7 +162,7 @@ static void take_ready(struct sim *s, const struct sim_host *h)
     uint64_t token;
 
     while (watch_take_ready(state_watches(node_state(h->node)), &token)) {
-        if (calls_own(token)) {
+        if (calls_owns_token(token)) {
             calls_wake(h->calls, token);
         } else {
             s->watchers[token].is_taken = true;

@@ -126,7 +126,7 @@ static struct node *turn_of(uint32_t h)
 
     n->now = c->now;
     *(n->raft->view.state == RAFT_LEADER ? &n->led_at : &n->led_since) = c->now;
-    applications_begin(n, gap);
+    applications_begin_turn(n, gap);
     return n;
 }
 
@@ -136,7 +136,7 @@ static void tell_leader(uint32_t from)
     struct blob *row = applications_instance_list(n);
     const struct peer_host host = applications_of_host(n);
 
-    hosts_take(turn_of(c->leader), from + 1, host, row);
+    hosts_store(turn_of(c->leader), from + 1, host, row);
     blob_unref(row);
     told_at[from] = c->now;
 }
@@ -289,7 +289,7 @@ void cluster_step(mono_ms at_most_until)
     }
     HOST_EACH (h) {
         if (h != c->leader &&
-            (applications_take_news(&nodes[h]) || c->now >= told_at[h] + TELL_MS)) {
+            (applications_take_changes(&nodes[h]) || c->now >= told_at[h] + TELL_MS)) {
             tell_leader(h);
         }
     }

@@ -23,7 +23,7 @@ bool user_may_use(const struct user *user, const struct span *keys)
     uint8_t end[STATE_KEY_MAX];
 
     if (!user_is_confined(user)) {
-        return !own_is_key(keys->key, keys->key_size);
+        return !is_internal_key(keys->key, keys->key_size);
     }
     const struct span own = keys_of(user, end);
     bool ends_within = span_is_endless(&own) ||
@@ -36,7 +36,7 @@ bool user_may_use(const struct user *user, const struct span *keys)
 /* ---- The id of a lease. The state stores no owner, so the id encodes the prefix of its user. From
  * the highest bit, it has ID_OF_USER, random bits, and a hash of those and the prefix ---- */
 
-#define ID_OF_USER (STATE_LEASE_ID_DRAWN / 2)
+#define ID_OF_USER (STATE_LEASE_ID_RANDOM_LIMIT / 2)
 #define ID_TAGS (UINT64_C(1) << 18U)
 
 static uint64_t id_for(const struct user *user, uint64_t random)
@@ -91,7 +91,7 @@ struct lease_key_scan {
     bool has_keys, has_others; /* has_others: some key is outside the user's prefix */
 };
 
-static bool examine(void *scan, const struct state_kv *kv)
+static bool examine_key(void *scan, const struct state_kv *kv)
 {
     struct lease_key_scan *s = scan;
 
@@ -109,9 +109,9 @@ static struct lease_key_scan scan_lease_keys(const struct call *call, uint64_t l
     const struct span own = keys_of(call->user, end);
     struct lease_key_scan s = {.user = call->user};
 
-    state_each_leased(call_state(call), lease, examine, &s);
+    state_each_leased(call_state(call), lease, examine_key, &s);
     if (!span_is_endless(&own)) {
-        state_each_leased_from(call_state(call), lease, own.end, own.end_size, examine, &s);
+        state_each_leased_from(call_state(call), lease, own.end, own.end_size, examine_key, &s);
     }
     return s;
 }
@@ -150,7 +150,7 @@ static const char lease_of_other[] =
 bool call_may_use(struct call *call, const struct span *keys)
 {
     return is_allowed(call, user_may_use(call->user, keys),
-                      own_is_key(keys->key, keys->key_size)
+                      is_internal_key(keys->key, keys->key_size)
                           ? "keys that begin with a zero byte and raftd/ are raftd's own"
                           : "a key is outside the prefix of this user in [api] users");
 }

@@ -16,7 +16,7 @@ struct turn_share { /* a budget of steps and time; all zeros is an unused one */
     mono_ms until;
 };
 /* Charges one step to a share of the turn. Returns false if its steps or its time are used up. */
-bool share_take(const struct calls *calls, struct turn_share *share);
+bool turn_share_take(const struct calls *calls, struct turn_share *share);
 /* Returns how many of a front end's lanes may run in this turn. */
 enum lane frontend_lanes(const struct frontend *e);
 
@@ -48,7 +48,7 @@ void calls_begin(struct calls *calls, mono_ms now);
 void calls_start(struct call *call);
 void calls_ask(struct calls *calls);
 /* Returns true if the token of an answer or a watch belongs to a call. */
-bool calls_own(uint64_t token);
+bool calls_owns_token(uint64_t token);
 /* Returns the call that an answer with this token is for. */
 const struct call *calls_find(const struct calls *calls, uint64_t token);
 /* Delivers the node's answer to its call, and resumes the call. Takes ownership of the answer's

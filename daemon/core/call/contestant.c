@@ -34,7 +34,7 @@ struct lock_candidate *lock_candidate_begin(struct call *call, const void *name,
     *c = (struct lock_candidate){.wait_ends = UINT64_MAX};
     lock_queue_init(&c->queue, name, name_size, call->lease);
     if (call->lease &&
-        !own_has_other(call_state(call), call->lease, c->queue.own.bytes, c->queue.own.size)) {
+        !lease_has_other_candidate(call_state(call), call->lease, c->queue.own.bytes, c->queue.own.size)) {
         c->queue.member = call->calls->config.id;
     }
     const struct span keys = {.key = c->queue.own.bytes, .key_size = c->queue.prefix_size};
@@ -60,7 +60,7 @@ static struct blob *revocation(struct call *call)
 
 static void leave(struct call *call);
 
-static void left(struct call *call)
+static void after_leave(struct call *call)
 {
     int code = call->code;
 
@@ -77,8 +77,8 @@ static void leave(struct call *call)
 {
     struct lock_candidate *c = call->candidate;
 
-    call_write(call, c->owns_lease ? revocation(call) : lock_queue_leave(&c->queue), left);
-    call->deadline += c->leaves++ * call_answer_timeout(call);
+    call_write(call, c->owns_lease ? revocation(call) : lock_queue_leave(&c->queue), after_leave);
+    call->deadline += c->leave_attempts++ * call_answer_timeout(call);
 }
 
 /* ---- Ends that the client learns of ---- */
@@ -135,7 +135,7 @@ static void wait_until(struct call *call, mono_ms until)
 /* Handles the leader's answer about the candidate's lease, and decides whether the candidate has
  * won. It wins only if the leader confirms that its lease has time left, because leases that expire
  * together are revoked one by one, and this node may lag. */
-static void asked(struct call *call)
+static void on_lease_answer(struct call *call)
 {
     struct lock_candidate *c = call->candidate;
 
@@ -167,7 +167,7 @@ static void check_position(struct call *call)
         give_up(call);
     } else if (standing == LOCK_QUEUE_HOLDS || now >= c->renew_at) {
         plan_renewal(c, next_renewal(call));
-        call_ask(call, c->owns_lease ? ASK_RENEW : ASK_CONFIRM, call_deadline(call), asked);
+        call_ask(call, c->owns_lease ? ASK_RENEW : ASK_CONFIRM, call_deadline(call), on_lease_answer);
     } else {
         lock_candidate_watch(call);
         wait_until(call, mono_earlier(c->wait_ends, c->renew_at));
@@ -215,7 +215,7 @@ static void enter_if_confirmed(struct call *call)
 void lock_candidate_unless_evicted(struct call *call, call_step *next)
 {
     call->candidate->enter = next;
-    if (own_is_evicted(call_state(call), call->lease)) {
+    if (lease_is_evicted(call_state(call), call->lease)) {
         call_ask(call, ASK_CONFIRM, call_deadline(call), enter_if_confirmed);
     } else {
         next(call);

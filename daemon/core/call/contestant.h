@@ -19,7 +19,7 @@ struct lock_candidate {
     call_step *lost;   /* runs when the wait has ended, and the key is deleted */
     call_step *enter;  /* next step of lock_candidate_unless_evicted() */
     mono_ms renew_at;
-    uint32_t leaves; /* attempts to leave the queue so far */
+    uint32_t leave_attempts; /* attempts to leave the queue so far */
 };
 
 /* Makes the call a candidate for the lock `name` with the call's lease, which is 0 for an observer.

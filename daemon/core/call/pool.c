@@ -87,10 +87,10 @@ void *pool_grow(struct pool *p, void *items, uint32_t count, uint32_t *capacity,
 
 void pool_defer(struct pool *p, void (*release)(void *thing), void *thing)
 {
-    struct pool_cleanup *duty = pool_alloc(p, sizeof *duty);
+    struct pool_cleanup *cleanup = pool_alloc(p, sizeof *cleanup);
 
-    *duty = (struct pool_cleanup){p->duties, release, thing};
-    p->duties = duty;
+    *cleanup = (struct pool_cleanup){p->cleanups, release, thing};
+    p->cleanups = cleanup;
 }
 
 void *pool_keep(struct pool *p, void *block)
@@ -113,8 +113,8 @@ void pool_done(struct pool *p)
 {
     const struct pool all = pool_take(p);
 
-    for (const struct pool_cleanup *duty = all.duties; duty; duty = duty->next) {
-        duty->release(duty->thing);
+    for (const struct pool_cleanup *cleanup = all.cleanups; cleanup; cleanup = cleanup->next) {
+        cleanup->release(cleanup->thing);
     }
     for (struct pool_chunk *chunk = all.chunks, *next; chunk; chunk = next) {
         next = chunk->next;

@@ -11,7 +11,7 @@ struct pool {                  /* all zeros is an empty pool */
     struct pool_chunk *chunks; /* the first one has `left` bytes free */
     size_t left;
     size_t size; /* bytes that it has given out */
-    struct pool_cleanup *duties;
+    struct pool_cleanup *cleanups;
 };
 
 /* Allocates `size` uninitialized bytes, which live until pool_done(). */

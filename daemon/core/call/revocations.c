@@ -26,7 +26,7 @@ static bool record_lock_name(void *call, const struct state_kv *kv)
     if (prefix_size && prefix_size <= sizeof w->revocation.name + 1) {
         w->revocation.name_size = (uint16_t)(prefix_size - 1);
         memcpy(w->revocation.name, kv->key, w->revocation.name_size);
-        w->revocation.held = !state_ahead(call_state(call), kv->key, kv->key_size, &ahead);
+        w->revocation.held = !state_candidate_before(call_state(call), kv->key, kv->key_size, &ahead);
     }
     return !w->revocation.held && ++w->keys < STATE_DELETES_MAX;
 }
@@ -37,7 +37,7 @@ static bool record_lock_name(void *call, const struct state_kv *kv)
 static bool may_be_in_use(const struct call *call)
 {
     return node_lease_is_renewed_elsewhere(call->calls->config.node, call->lease) ||
-           own_is_outdated(call_state(call), call->lease);
+           lease_predates_loss(call_state(call), call->lease);
 }
 
 static void attempt(struct call *call);
@@ -126,7 +126,7 @@ void revocations_start(struct frontend *frontend, struct lease_owner *owner, rev
     while (owner->bindings_count > 0 && bindings->revoking < REVOCATIONS_MAX) {
         struct lease_binding *binding = LIST_FIRST(&owner->bindings);
         struct call *call = call_new(frontend, &method, NULL, NULL);
-        struct revocation_state *w = call_own(call, sizeof *w, done);
+        struct revocation_state *w = call_alloc_state(call, sizeof *w, done);
 
         w->revocation.lease = call->lease = binding->lease;
         w->granted = binding->granted;

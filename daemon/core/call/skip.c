@@ -9,7 +9,7 @@ void skip_read_waiting(const struct call *call, struct lock_waiters *queue)
     struct state_kv next = queue->holder;
 
     queue->count = 0;
-    while ((queue->has_more = state_behind(call_state(call), next.key, next.key_size, &next)) &&
+    while ((queue->has_more = state_candidate_after(call_state(call), next.key, next.key_size, &next)) &&
            queue->count < LOCK_WAITING_MAX) {
         queue->waiting[queue->count++] = next;
     }
@@ -22,7 +22,7 @@ void skip_read_waiting(const struct call *call, struct lock_waiters *queue)
 bool skip_is_allowed(const struct call *call, const struct state_kv *candidate)
 {
     return standby_yields(call_state(call), candidate) &&
-           !own_is_evicted(call_state(call), candidate->lease);
+           !lease_is_evicted(call_state(call), candidate->lease);
 }
 
 void skip_begin(const struct lock_waiters *queue, struct state_txn *txn)
@@ -74,7 +74,7 @@ struct blob *skip_differing(const struct call *call, struct cursor name)
     if (candidate_flags_find(state, queue.holder.lease).is_asked) {
         return NULL;
     }
-    const struct state_op asked = candidate_flag_op(STATE_OP_PUT, OWN_ASKED, queue.holder.lease, &key);
+    const struct state_op asked = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_ASKED, queue.holder.lease, &key);
     skip_read_waiting(call, &queue);
     skip_begin(&queue, &txn);
     txn.compares[txn.compares_count++] = (struct state_compare){
@@ -101,7 +101,7 @@ void skip_catch_up(struct call *call, call_step *next)
     bool may_lag = call->calls->leaderless_since != 0;
 
     for (uint32_t i = 0; i < facts.health.count; i++) {
-        may_lag = may_lag || node_has_just_lost(facts.node, facts.health.members[i].id, facts.now);
+        may_lag = may_lag || node_link_just_dropped(facts.node, facts.health.members[i].id, facts.now);
     }
     if (may_read && may_lag) {
         call_ask(call, ASK_READ, mono_earlier(limit, call_deadline(call)), next);

@@ -32,7 +32,7 @@ static uint32_t member_fault(const struct node_health *health, raft_id id)
 uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id member)
 {
     const bool leaves = node_is_leaving(facts->node, member);
-    const bool is_unlinked = node_has_just_lost(facts->node, member, facts->now);
+    const bool is_unlinked = node_link_just_dropped(facts->node, member, facts->now);
 
     return member_fault(&facts->health, member) | (leaves ? STANDBY_MEMBER_LEAVES : 0U) |
            (is_unlinked ? STANDBY_MEMBER_UNLINKED : 0U);
@@ -46,7 +46,7 @@ static struct candidate_flags flags_of(const struct state *state, const struct s
 {
     struct candidate_flags c = candidate_flags_find(state, candidate->lease);
 
-    if (!own_is_named_by(&c, candidate->key, candidate->key_size)) {
+    if (!candidate_flags_set_by(&c, candidate->key, candidate->key_size)) {
         c.yields = c.is_unfit = false;
     }
     return c;
@@ -59,7 +59,7 @@ bool standby_yields(const struct state *state, const struct state_kv *candidate)
 
 /* Returns the revision at which a planned move chose the candidate, or 0. A candidate can also get
  * the same flag when it joins the queue, which does not count. */
-uint64_t standby_choice(const struct state *state, const struct state_kv *candidate)
+uint64_t standby_chosen_revision(const struct state *state, const struct state_kv *candidate)
 {
     const uint64_t marked_at = candidate_flags_find(state, candidate->lease).chosen_at;
 
@@ -88,7 +88,7 @@ static bool differs(const struct state *state, const struct state_kv *candidate)
 
 /* Returns true if the lock's check has passed on some candidate in the queue while that candidate
  * was waiting. */
-static bool finds_proof(const struct state *state, struct cursor name)
+static bool check_passed_on_standby(const struct state *state, struct cursor name)
 {
     struct state_kv at = state_lock_queue(state, name.data, name.left).first;
     bool has_more = true;
@@ -97,7 +97,7 @@ static bool finds_proof(const struct state *state, struct cursor name)
         if (status_record_find(state, name, at.lease).flags & CANDIDATE_PROVEN) {
             return true;
         }
-        has_more = state_behind(state, at.key, at.key_size, &at);
+        has_more = state_candidate_after(state, at.key, at.key_size, &at);
     }
     return false;
 }
@@ -114,7 +114,7 @@ static bool fails_check(struct standby_facts *f, const struct state_kv *candidat
     }
     if (!f->has_sought_proof) {
         f->has_sought_proof = true;
-        f->has_proof = finds_proof(state, name);
+        f->has_proof = check_passed_on_standby(state, name);
     }
     return f->has_proof;
 }

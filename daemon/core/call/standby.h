@@ -56,7 +56,7 @@ uint32_t standby_member_obstacles(const struct standby_facts *facts, raft_id mem
 bool standby_yields(const struct state *state, const struct state_kv *candidate);
 
 /* Returns the revision at which a planned move last chose this candidate, or 0 if none has. */
-uint64_t standby_choice(const struct state *state, const struct state_kv *candidate);
+uint64_t standby_chosen_revision(const struct state *state, const struct state_kv *candidate);
 
 struct standby_words {
     uint32_t obstacle;

@@ -23,7 +23,7 @@ enum {
 
 /* ---- When a client has to give up ---- */
 
-static const struct timer *give_up_of(const struct call *call)
+static const struct timer *give_up_timer_of(const struct call *call)
 {
     const struct calls *calls = call->calls;
     const struct timer *repeat = timers_find(&calls->repeats, call->lease);
@@ -35,11 +35,11 @@ static const struct timer *give_up_of(const struct call *call)
  * node does not know the lease. That is just before the lease could end, so that the client can
  * stop before another one holds its lock. Without a known renewal, the client is assumed to renew
  * after each third of the TTL. */
-mono_ms etcd_hold_ends(const struct call *call)
+mono_ms etcd_leader_wait_deadline(const struct call *call)
 {
     const struct state_lease *lease = state_lease(call_state(call), call->lease);
     mono_ms known = node_lease_lasts_until(call->calls->config.node, call->lease);
-    const struct timer *give_up = give_up_of(call);
+    const struct timer *give_up = give_up_timer_of(call);
 
     if (give_up || !lease) {
         return give_up ? give_up->at : 0;
@@ -48,7 +48,7 @@ mono_ms etcd_hold_ends(const struct call *call)
     return (known ? known : call->began + ttl / 3 * 2) - min_u64(MARGIN_MS, ttl / MARGIN_PART);
 }
 
-void etcd_forget_search(struct calls *calls, uint64_t lease)
+void etcd_forget_retries(struct calls *calls, uint64_t lease)
 {
     timers_remove(&calls->repeats, lease);
     timers_remove(&calls->give_ups, lease);
@@ -71,11 +71,11 @@ static mono_ms record_attempt(const struct call *call)
 {
     struct calls *calls = call->calls;
     const struct timer *first;
-    mono_ms ends = etcd_hold_ends(call);
+    mono_ms ends = etcd_leader_wait_deadline(call);
 
-    ends = give_up_of(call) || ends > call->began ? ends : call->began + ASSUMED_LEFT_MS;
+    ends = give_up_timer_of(call) || ends > call->began ? ends : call->began + ASSUMED_LEFT_MS;
     while ((first = timers_first(&calls->repeats)) != NULL && first->at < calls->now) {
-        etcd_forget_search(calls, first->id);
+        etcd_forget_retries(calls, first->id);
     }
     timers_set(&calls->give_ups, call->lease, ends);
     timers_set(&calls->repeats, call->lease, calls->now + search_ms(calls) + CALL_RETRY_MS);
@@ -107,7 +107,7 @@ static bool is_out_of_service(const struct calls *calls)
  * renewal, so theirs waits for as long as it could succeed. */
 bool etcd_turns_renewal_away(struct call *call)
 {
-    if (!call->moves_on || !is_out_of_service(call->calls) || !has_time_to_search(call)) {
+    if (!call->retries_elsewhere || !is_out_of_service(call->calls) || !has_time_to_search(call)) {
         return false;
     }
     call_record_renewal(call);
@@ -134,7 +134,7 @@ static void refuse_revocation(struct call *call)
     const Etcd__LeaseId *request = call_request(call);
 
     call->lease = (uint64_t)request->id | REVOCATION;
-    if (call->moves_on && call->calls->now < record_attempt(call)) {
+    if (call->retries_elsewhere && call->calls->now < record_attempt(call)) {
         turn_away(call);
     } else {
         etcd_fail(call, ETCD_NO_LEADER);

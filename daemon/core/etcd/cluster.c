@@ -19,14 +19,14 @@ static char **list_of(struct call *call, const char *text)
 /* Returns true if a member's client URL may be published in the member list. The loopback URL of a
  * member on another host may not, because Patroni replaces its hosts by these URLs, and would be
  * led to this host. */
-static bool is_usable(const char *url, bool is_on_this_host)
+static bool is_usable_url(const char *url, bool is_on_this_host)
 {
     const char *host = strstr(url, "://");
 
     return host && (is_on_this_host || !units_is_loopback(host + strlen("://")));
 }
 
-static Etcd__Member *describe(struct call *call, const struct raft_member *member,
+static Etcd__Member *member_message(struct call *call, const struct raft_member *member,
                               const struct peer_hello *own)
 {
     const struct node *node = call->calls->config.node;
@@ -43,7 +43,7 @@ static Etcd__Member *describe(struct call *call, const struct raft_member *membe
     out->name = pool_text(&call->calls->scratch, node_member_name(node, member->id));
     if (hello) {
         out->n_clienturls =
-            is_usable(hello->api_url, hello == own || units_is_loopback(member->address));
+            is_usable_url(hello->api_url, hello == own || units_is_loopback(member->address));
         out->clienturls = list_of(call, hello->api_url);
     }
     return out;
@@ -59,7 +59,7 @@ static void reply_members(struct call *call)
     answer.header = etcd_header(call, 0);
     answer.members = pool_list(&call->calls->scratch, m->members_count);
     for (; answer.n_members < m->members_count; answer.n_members++) {
-        answer.members[answer.n_members] = describe(call, &m->members[answer.n_members], &own);
+        answer.members[answer.n_members] = member_message(call, &m->members[answer.n_members], &own);
     }
     etcd_reply(call, &answer.base);
 }
@@ -98,7 +98,7 @@ void etcd_status(struct call *call)
     etcd_reply(call, &answer.base);
 }
 
-void etcd_nothing(struct call *call)
+void etcd_reply_noop(struct call *call)
 {
     call->result.revision = state_revision(call_state(call));
     etcd_reply_header(call);
@@ -106,7 +106,7 @@ void etcd_nothing(struct call *call)
 
 /* Answers MoveLeader when the transfer has ended. etcd has no error for a transfer that fails, so
  * raftd's own message is sent in that case. */
-static void moved(struct call *call)
+static void reply_after_transfer(struct call *call)
 {
     int code = -call->code;
 
@@ -115,7 +115,7 @@ static void moved(struct call *call)
     } else if (code == RD_EUNREACHABLE || code == RD_ETRANSFER || code == RD_ETRANSFER_FAILED) {
         etcd_fail_with_why(call, ETCD_NOT_MOVED);
     } else {
-        etcd_nothing(call);
+        etcd_reply_noop(call);
     }
 }
 
@@ -128,7 +128,7 @@ void etcd_move_leader(struct call *call)
     } else if (target == 0 || target != (raft_id)target) {
         etcd_fail(call, ETCD_BAD_TRANSFEREE);
     } else {
-        call_transfer(call, (raft_id)target, moved);
+        call_transfer(call, (raft_id)target, reply_after_transfer);
     }
 }
 

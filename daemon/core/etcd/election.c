@@ -9,7 +9,7 @@ enum { UNRENEWED_TTL_MS = 60000 };
 
 /* Sets up the call as a candidate or observer of the lock `name`. Returns NULL if that fails, in
  * which case the call has ended. */
-static struct lock_candidate *begin(struct call *call, ProtobufCBinaryData name)
+static struct lock_candidate *begin_candidate(struct call *call, ProtobufCBinaryData name)
 {
     if (name.len > STATE_NAME_MAX) {
         etcd_fail(call, ETCD_NAME_TOO_LONG);
@@ -44,7 +44,7 @@ static void enter(struct call *call, ProtobufCBinaryData name, int64_t lease,
         return;
     }
     call->lease = lease ? (uint64_t)lease : call_draw_lease(call);
-    struct lock_candidate *c = begin(call, name);
+    struct lock_candidate *c = begin_candidate(call, name);
     if (c) {
         c->ttl_s = lease ? 0 : node_lease_ttl_s(call->calls->config.node, UNRENEWED_TTL_MS);
         c->won = reply_won;
@@ -166,7 +166,7 @@ static void reply_holder(struct call *call)
 
 void etcd_leader(struct call *call)
 {
-    if (begin(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
+    if (begin_candidate(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
         call_read(call, reply_holder);
     }
 }
@@ -206,7 +206,7 @@ static void follow(struct call *call)
     uint64_t budget = CALL_STEP_CHANGES;
     struct watch_event event;
 
-    if (call_blocks(call, follow)) {
+    if (call_block_if_full(call, follow)) {
         return;
     }
     enum watch_found found = watch_read(call->watches->open, &budget, &event);
@@ -231,7 +231,7 @@ static void caught_up(struct call *call)
 {
     if (call->code) {
         call_sleep(call, call->calls->now + LOCK_CANDIDATE_RETRY_MS, catch_up);
-    } else if (!call_blocks(call, caught_up)) {
+    } else if (!call_block_if_full(call, caught_up)) {
         lock_candidate_watch(call);
         send_holder(call, state_revision(call_state(call)));
     }
@@ -244,8 +244,8 @@ static void catch_up(struct call *call)
 
 void etcd_observe(struct call *call)
 {
-    if (begin(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
-        (void)call_own(call, sizeof(struct observer), NULL);
+    if (begin_candidate(call, ((const Etcd__LeaderRequest *)call_request(call))->name)) {
+        (void)call_alloc_state(call, sizeof(struct observer), NULL);
         call->sink->hold(call->client);
         catch_up(call);
     }

@@ -24,7 +24,7 @@ void etcd_fail(struct call *call, enum etcd_failure failure);
 void etcd_fail_with_why(struct call *call, enum etcd_failure failure);
 bool etcd_failed(struct call *call); /* as call_failed(), but a failed compare is not an error */
 
-call_step etcd_operate; /* kv.c: each request that a RequestOp can hold */
+call_step etcd_kv_request; /* kv.c: each request that a RequestOp can hold */
 call_step etcd_compact;
 call_step etcd_watch;                                              /* watch.c */
 call_step etcd_grant, etcd_revoke, etcd_time_to_live, etcd_leases; /* lease.c */
@@ -32,16 +32,16 @@ call_step etcd_renew;      /* renews call->lease; the answer is a uint64_t: the 
 call_step etcd_keep_alive; /* keepalive.c */
 call_step etcd_campaign, etcd_proclaim, etcd_resign, etcd_leader, etcd_observe; /* election.c */
 call_step etcd_lock, etcd_unlock;
-call_step etcd_members, etcd_status, etcd_nothing, etcd_auth_status,
+call_step etcd_members, etcd_status, etcd_reply_noop, etcd_auth_status,
     etcd_authenticate; /* cluster.c */
 call_step etcd_move_leader;
 call_step etcd_check_health, etcd_watch_health; /* health.c */
 
 /* away.c: these functions decide how long a client may wait at a node that cannot serve
  * call->lease. */
-mono_ms etcd_hold_ends(const struct call *call);
+mono_ms etcd_leader_wait_deadline(const struct call *call);
 bool etcd_turns_renewal_away(struct call *call); /* true if it has taken over the call */
 /* call it after a successful renewal */
-void etcd_forget_search(struct calls *calls, uint64_t lease);
+void etcd_forget_retries(struct calls *calls, uint64_t lease);
 
 #endif

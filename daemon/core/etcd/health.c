@@ -40,7 +40,7 @@ static void send_health(struct call *call)
 
     if (call->frontend->is_draining) {
         call_cut(call, calls_stop_error(false));
-    } else if (!call_blocks(call, send_health)) {
+    } else if (!call_block_if_full(call, send_health)) {
         if (answer.status != sent->status) {
             sent->status = answer.status;
             call_send(call, &answer.base);
@@ -51,7 +51,7 @@ static void send_health(struct call *call)
 
 void etcd_watch_health(struct call *call)
 {
-    (void)call_own(call, sizeof(Etcd__HealthCheckResponse), NULL);
+    (void)call_alloc_state(call, sizeof(Etcd__HealthCheckResponse), NULL);
     call->survives_leader_loss = true;
     call->stop = send_health;
     send_health(call);

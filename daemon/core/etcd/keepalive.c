@@ -14,7 +14,7 @@ struct keepalive_renewal { /* for a request and its repeats; allocated in the po
     struct call *part;              /* NULL after the part has ended */
     const struct call_input *input; /* the last of its requests */
     uint32_t requests;              /* the number that have not been answered yet */
-    mono_ms came;                   /* when the first request arrived */
+    mono_ms arrived_at;                   /* when the first request arrived */
     uint64_t ttl_s;
     mono_ms answered_at;
     bool is_denied;
@@ -75,11 +75,11 @@ static void start_part(struct keepalive_renewal *r)
     const struct call *stream = r->stream;
     struct call *part = r->part = call_new(stream->frontend, &method, &sink, r);
 
-    *(struct keepalive_renewal **)call_own(part, sizeof(struct keepalive_renewal *), part_done) = r;
+    *(struct keepalive_renewal **)call_alloc_state(part, sizeof(struct keepalive_renewal *), part_done) = r;
     part->frontend->parts++;
-    part->began = r->came;
+    part->began = r->arrived_at;
     part->user = stream->user;
-    part->moves_on = stream->moves_on;
+    part->retries_elsewhere = stream->retries_elsewhere;
     part->lease = lease_of(r->input);
     if (stream->owner) {
         call_set_owner(part, stream->owner);
@@ -120,7 +120,7 @@ static struct keepalive_renewal *take_with_repeats(const struct call *call, stru
     } while (next && lease_of(next) == lease_of(first));
     s->count += requests;
     struct keepalive_renewal *r = pool_alloc(&s->newest->pool, sizeof *r);
-    *r = (struct keepalive_renewal){.input = s->newest, .requests = requests, .came = first->came};
+    *r = (struct keepalive_renewal){.input = s->newest, .requests = requests, .arrived_at = first->received_at};
     return r;
 }
 
@@ -197,7 +197,7 @@ static bool send_answers(struct call *call, struct keepalive_stream *s)
             etcd_fail(call, ETCD_DENIED);
             return false;
         }
-        if ((call->is_duplex || !is_first) && call_blocks(call, serve)) {
+        if ((call->is_duplex || !is_first) && call_block_if_full(call, serve)) {
             return false;
         }
         if (is_stale(r)) {
@@ -265,7 +265,7 @@ static void done(struct call *call)
 
 void etcd_keep_alive(struct call *call)
 {
-    struct keepalive_stream *s = call_own(call, sizeof *s, done);
+    struct keepalive_stream *s = call_alloc_state(call, sizeof *s, done);
 
     STAILQ_INIT(&s->renewals);
     serve(call);

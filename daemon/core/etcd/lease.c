@@ -66,11 +66,11 @@ void etcd_revoke(struct call *call)
  * `next`. Even a late client gets an election timeout for the answer. For a client that moves on to
  * other members, the first attempt ends as soon as it is clear that this node has lost its
  * leader. */
-static void ask(struct call *call, enum call_ask what, call_step *next)
+static void ask_leader(struct call *call, enum call_ask what, call_step *next)
 {
     const mono_ms now = call->calls->now;
     const mono_ms moves_at =
-        call->began + CALL_IMPATIENT_T * (mono_ms)call->calls->config.election_timeout_ms;
+        call->began + CALL_NEEDS_LEADER_T * (mono_ms)call->calls->config.election_timeout_ms;
 
     if ((int64_t)call->lease <= 0) {
         call->time = (struct peer_lease){0};
@@ -80,20 +80,20 @@ static void ask(struct call *call, enum call_ask what, call_step *next)
     if (etcd_turns_renewal_away(call)) {
         return;
     }
-    mono_ms ends = etcd_hold_ends(call);
+    mono_ms ends = etcd_leader_wait_deadline(call);
     ends = ends > now ? ends : now + call->calls->config.election_timeout_ms;
-    if (call->moves_on && now < moves_at) {
+    if (call->retries_elsewhere && now < moves_at) {
         ends = mono_earlier(ends, moves_at);
     }
     call_ask(call, what, mono_earlier(ends, call_deadline(call)), next);
 }
 
-/* Returns true if the leader has answered the request of ask(). Otherwise it asks again while there
+/* Returns true if the leader has answered the request of ask_leader(). Otherwise it asks again while there
  * is time, or fails the call, and returns false. */
 static bool is_answered(struct call *call, enum call_ask what, call_step *next)
 {
     const struct calls *calls = call->calls;
-    mono_ms ends = etcd_hold_ends(call);
+    mono_ms ends = etcd_leader_wait_deadline(call);
     bool is_within_timeout = calls->now < call->began + call_answer_timeout(call);
 
     if (call->code != -RD_ENO_LEADER && call->code != -RD_ENO_QUORUM &&
@@ -102,7 +102,7 @@ static bool is_answered(struct call *call, enum call_ask what, call_step *next)
     }
     if (calls->now < ends || (is_within_timeout && (!ends || !calls->leaderless_since))) {
         call->sink->hold(call->client);
-        ask(call, what, next);
+        ask_leader(call, what, next);
     } else {
         etcd_fail(call, ends && !call->frontend->is_draining ? ETCD_NO_LEADER : ETCD_TIMED_OUT);
     }
@@ -116,7 +116,7 @@ static void renewed(struct call *call)
     if (is_answered(call, ASK_RENEW, renewed)) {
         const uint64_t ttl_s = call->time.is_outdated ? 0 : call->time.ttl_s;
 
-        etcd_forget_search(call->calls, call->lease);
+        etcd_forget_retries(call->calls, call->lease);
         call_reply(call, &ttl_s);
     }
 }
@@ -124,7 +124,7 @@ static void renewed(struct call *call)
 void etcd_renew(struct call *call)
 {
     if (call_may_use_lease(call)) { /* without a read, which cannot wait for a leader */
-        ask(call, ASK_RENEW, renewed);
+        ask_leader(call, ASK_RENEW, renewed);
     }
 }
 
@@ -173,9 +173,9 @@ static void reply_time(struct call *call)
     etcd_reply(call, &answer.base);
 }
 
-static void timed(struct call *call)
+static void on_time_answered(struct call *call)
 {
-    if (is_answered(call, ASK_TIME, timed)) {
+    if (is_answered(call, ASK_TIME, on_time_answered)) {
         call_read(call, reply_time);
     }
 }
@@ -185,7 +185,7 @@ void etcd_time_to_live(struct call *call)
     const Etcd__LeaseTimeToLiveRequest *request = call_request(call);
 
     call->lease = (uint64_t)request->id;
-    ask(call, ASK_TIME, timed);
+    ask_leader(call, ASK_TIME, on_time_answered);
 }
 
 /* ---- The list ---- */

@@ -24,7 +24,7 @@ struct watch_stream { /* stored in call->own */
      * reached it are parked. So steady writes do not delay the answer. */
     uint64_t ceiling;
     struct watcher_queue parked;
-    bool has_obeyed;    /* the last step has handled a request */
+    bool handled_request;    /* the last step has handled a request */
     bool has_new_watch; /* a watch had no start revision, so the client is not resuming */
     mono_ms leaves_at;
     mono_ms notices_at;
@@ -62,7 +62,7 @@ static size_t size_of(const struct state_kv *kv)
     return (size_t)KV_BYTES + kv->key_size + kv->value_size;
 }
 
-static void add(struct event_batch *b, const struct watcher *w, struct watch_event *event)
+static void add_event(struct event_batch *b, const struct watcher *w, struct watch_event *event)
 {
     event->previous.version = w->prev_kv ? event->previous.version : 0;
     buf_put(b->events, event, sizeof *event);
@@ -96,7 +96,7 @@ static void gather(const struct call *call, const struct watcher *w, uint64_t ce
         b->last.found = watch_read(w->open, &budget, &event);
         left -= left ? given - budget : 0;
         if (b->last.found == WATCH_EVENT) {
-            add(b, w, &event);
+            add_event(b, w, &event);
         } else if (b->last.found != WATCH_LATER) {
             return;
         }
@@ -185,7 +185,7 @@ static void set_ceiling(struct watch_stream *s, uint64_t ceiling)
  * future. That happens if its client comes from a member that is ahead of this one. */
 static void plan_progress(struct call *call, struct watch_stream *s)
 {
-    if (s->has_pending_progress && !watchers_are_early(&s->all, revision_now(call))) {
+    if (s->has_pending_progress && !watchers_start_in_future(&s->all, revision_now(call))) {
         s->has_pending_progress = false;
         set_ceiling(s, revision_now(call));
     }
@@ -213,7 +213,7 @@ static void plan_notices(struct call *call, struct watch_stream *s)
 
 /* ---- Events ---- */
 
-static void visit(struct call *call, struct watch_stream *s, struct watcher *w)
+static void serve_watcher(struct call *call, struct watch_stream *s, struct watcher *w)
 {
     if (watch_revision(w->open) >= s->ceiling) {
         watcher_enqueue(w, &s->parked);
@@ -227,7 +227,7 @@ static void visit(struct call *call, struct watch_stream *s, struct watcher *w)
     }
     if (sent.found == WATCH_CANCELLED) {
         call->frontend->watches_cancelled++;
-        send_cancelled(call, w->id, watch_restart(w->open));
+        send_cancelled(call, w->id, watch_restart_revision(w->open));
         watchers_close(&s->all, w);
     } else if (sent.found != WATCH_IDLE || (w->is_notice_due && s->ceiling != NO_CEILING)) {
         watcher_enqueue(w, &s->ready);
@@ -247,7 +247,7 @@ static bool send_next(struct call *call, struct watch_stream *s)
     struct watcher *w = s->fragmented ? s->fragmented : TAILQ_FIRST(&s->ready);
 
     if (w) {
-        visit(call, s, w);
+        serve_watcher(call, s, w);
     } else if (s->ceiling != NO_CEILING) {
         send_progress(call, s);
     } else {
@@ -280,22 +280,22 @@ static bool waits_for_lock(const struct call *call, const Etcd__WatchCreateReque
 }
 
 static enum etcd_failure open_watch(struct call *call, const Etcd__WatchCreateRequest *request,
-                                    struct watch_options wish)
+                                    struct watch_options options)
 {
     struct watch_stream *s = call->own;
 
     for (size_t i = 0; i < request->n_filters; i++) {
         if (request->filters[i] == ETCD__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT) {
-            wish.no_puts = true;
+            options.no_puts = true;
         } else {
-            wish.no_deletes = true;
+            options.no_deletes = true;
         }
     }
-    wish.start = request->start_revision < 0 ? 1 : (uint64_t)request->start_revision;
-    wish.needs_deleted = request->prev_kv;
-    s->has_new_watch |= wish.start == 0;
+    options.start = request->start_revision < 0 ? 1 : (uint64_t)request->start_revision;
+    options.needs_deleted = request->prev_kv;
+    s->has_new_watch |= options.start == 0;
     struct watcher *w =
-        watchers_open(&s->all, call, request->watch_id, wish, waits_for_lock(call, request));
+        watchers_open(&s->all, call, request->watch_id, options, waits_for_lock(call, request));
     if (!w) {
         call->frontend->has_reached[LIMIT_WATCHES] = true;
         return ETCD_TOO_MANY;
@@ -312,23 +312,23 @@ static enum etcd_failure create(struct call *call, const Etcd__WatchCreateReques
 {
     ProtobufCBinaryData key = request->key.len ? request->key : etcd_bytes((const uint8_t *)"", 1);
     struct watch_stream *s = call->own;
-    struct watch_options wish = {0};
-    enum etcd_failure failure = compile_span(key, request->range_end, call->user, &wish.span);
+    struct watch_options options = {0};
+    enum etcd_failure failure = compile_span(key, request->range_end, call->user, &options.span);
 
     if (failure) {
         return failure;
     }
-    if (!span_has(&wish.span, key.data, key.len)) {
+    if (!span_has(&options.span, key.data, key.len)) {
         send_created(call, NO_WATCH, "mvcc: watcher range is empty");
     } else if (request->watch_id && watchers_find(&s->all, request->watch_id)) {
         send_created(call, NO_WATCH, "mvcc: duplicate watch ID provided on the WatchStream");
     } else {
-        return open_watch(call, request, wish);
+        return open_watch(call, request, options);
     }
     return ETCD_OK;
 }
 
-static enum etcd_failure obey(struct call *call, const Etcd__WatchRequest *request)
+static enum etcd_failure apply_request(struct call *call, const Etcd__WatchRequest *request)
 {
     struct watch_stream *s = call->own;
 
@@ -352,12 +352,12 @@ static enum etcd_failure obey(struct call *call, const Etcd__WatchRequest *reque
 
 static void serve(struct call *call);
 
-static void leave(struct call *call)
+static void end_as_too_many(struct call *call)
 {
     const struct watch_stream *s = call->own;
 
     if (call->calls->now < s->leaves_at) {
-        call_sleep(call, s->leaves_at, leave);
+        call_sleep(call, s->leaves_at, end_as_too_many);
     } else {
         call_fail(call, -RD_ETOO_MANY,
                   "too many watches are open: try again, or raise [api] max_streams");
@@ -377,12 +377,12 @@ static bool may_fit_elsewhere(const struct call *call, const struct watch_stream
  * that watch, because the other watches belong to other parts of the application. */
 static void take_request(struct call *call)
 {
-    const struct call_error error = etcd_error(obey(call, call_request(call)));
+    const struct call_error error = etcd_error(apply_request(call, call_request(call)));
     struct watch_stream *s = call->own;
 
     if (error.detail == ETCD_TOO_MANY && may_fit_elsewhere(call, s)) {
         s->leaves_at = call->calls->now + CALL_RETRY_MS;
-        leave(call);
+        end_as_too_many(call);
         return;
     }
     if (error.detail && !call->is_duplex) {
@@ -401,7 +401,7 @@ static void take_request(struct call *call)
  * two alternate, because requests can come without end. */
 static bool is_turn_of_request(const struct call *call, const struct watch_stream *s)
 {
-    bool is_turn_of_events = call->is_duplex && s->has_obeyed && !TAILQ_EMPTY(&s->ready);
+    bool is_turn_of_events = call->is_duplex && s->handled_request && !TAILQ_EMPTY(&s->ready);
 
     return call->inputs_count > 0 && !is_turn_of_events && !s->fragmented &&
            s->ceiling == NO_CEILING;
@@ -410,7 +410,7 @@ static bool is_turn_of_request(const struct call *call, const struct watch_strea
 /* Puts an idle stream to sleep, or ends it if it has no watch and expects no more requests, because
  * Patroni would wait for events for ever. A pending progress answer needs a timer, because changes
  * of other keys do not wake the call. */
-static void rest(struct call *call, const struct watch_stream *s)
+static void sleep_or_end(struct call *call, const struct watch_stream *s)
 {
     if (RB_EMPTY(&s->all.ids) && !call->expects_more) {
         call_reply(call, NULL);
@@ -431,18 +431,18 @@ static void serve(struct call *call)
         call_cut(call, calls_stop_error(false));
         return;
     }
-    if (call_blocks(call, serve)) {
+    if (call_block_if_full(call, serve)) {
         return;
     }
     plan_progress(call, s);
     plan_notices(call, s);
-    s->has_obeyed = is_turn_of_request(call, s);
-    if (s->has_obeyed) {
+    s->handled_request = is_turn_of_request(call, s);
+    if (s->handled_request) {
         take_request(call);
     } else if (send_next(call, s)) {
         call_yield(call, serve);
     } else {
-        rest(call, s);
+        sleep_or_end(call, s);
     }
 }
 
@@ -481,7 +481,7 @@ static void begin(struct call *call)
  * as possible, and works without a quorum. */
 void etcd_watch(struct call *call)
 {
-    struct watch_stream *s = call_own(call, sizeof *s, done);
+    struct watch_stream *s = call_alloc_state(call, sizeof *s, done);
 
     watchers_init(&s->all, &call->frontend->watches);
     TAILQ_INIT(&s->ready);

@@ -9,7 +9,7 @@ static int by_id(const struct watcher *a, const struct watcher *b)
 
 static int by_place(const struct watcher *a, const struct watcher *b)
 {
-    return TREE_ORDER(a->place, b->place);
+    return TREE_ORDER(a->token_offset, b->token_offset);
 }
 
 static void watcher_free(struct watcher *w)
@@ -46,7 +46,7 @@ struct watcher *watchers_find(struct watchers *all, int64_t id)
 
 struct watcher *watchers_at(struct watchers *all, uint32_t place)
 {
-    struct watcher wanted = {.place = place};
+    struct watcher wanted = {.token_offset = place};
 
     return RB_FIND(watcher_places, &all->places, &wanted);
 }
@@ -86,24 +86,24 @@ static uint32_t free_place(struct watchers *all)
 }
 
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
-                              struct watch_options wish, bool is_for_lock)
+                              struct watch_options options, bool is_for_lock)
 {
     struct stream_slot slot =
-        call_stream_slot(call, (uint8_t)(1 + (wish.span.key_size + wish.span.end_size) / SLOT_BYTES));
+        call_stream_slot(call, (uint8_t)(1 + (options.span.key_size + options.span.end_size) / SLOT_BYTES));
 
     if (!stream_slots_take(all->slots, &slot, is_for_lock)) {
         return NULL;
     }
     uint32_t place = free_place(all);
-    wish.token = call->token + place;
-    struct watch *open = watch_open(state_watches(call_state(call)), &wish);
+    options.token = call->token + place;
+    struct watch *open = watch_open(state_watches(call_state(call)), &options);
     struct watcher *w = mem_alloc(sizeof *w);
-    *w = (struct watcher){.open = open, .id = id ? id : free_id(all), .place = place, .slot = slot};
+    *w = (struct watcher){.open = open, .id = id ? id : free_id(all), .token_offset = place, .slot = slot};
     all->count++;
     RB_INSERT(watcher_ids, &all->ids, w);
     RB_INSERT(watcher_places, &all->places, w);
-    if (wish.start > state_revision(call_state(call)) + 1) {
-        w->waits_for = wish.start - 1;
+    if (options.start > state_revision(call_state(call)) + 1) {
+        w->waits_for = options.start - 1;
         TAILQ_INSERT_TAIL(&all->early, w, early_link);
     }
     return w;
@@ -122,7 +122,7 @@ void watchers_close(struct watchers *all, struct watcher *w)
     watcher_free(w);
 }
 
-bool watchers_are_early(struct watchers *all, uint64_t revision)
+bool watchers_start_in_future(struct watchers *all, uint64_t revision)
 {
     struct watcher *w;
 

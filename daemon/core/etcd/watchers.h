@@ -15,7 +15,7 @@ struct watcher {
     struct watcher_queue *queue; /* NULL if it is in no queue */
     struct watch *open;
     int64_t id;
-    uint32_t place;     /* the lower part of its watch's token */
+    uint32_t token_offset;     /* the lower part of its watch's token */
     uint64_t waits_for; /* the revision before its start, if the node may not have it yet; else 0 */
     struct stream_slot slot;
     bool prev_kv, fragment, progress_notify;
@@ -36,7 +36,7 @@ void watchers_done(struct watchers *all);
 /* Opens a watch on this stream. `id` has to be unused, or 0 to choose a free id. Returns NULL if
  * the node has too many watches. */
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
-                              struct watch_options wish, bool is_for_lock);
+                              struct watch_options options, bool is_for_lock);
 void watchers_close(struct watchers *all, struct watcher *w);
 struct watcher *watchers_find(struct watchers *all, int64_t id); /* NULL: none */
 struct watcher *watchers_at(struct watchers *all, uint32_t place);
@@ -44,7 +44,7 @@ struct watcher *watchers_at(struct watchers *all, uint32_t place);
 struct watcher *watchers_each(struct watchers *all, struct watcher *previous);
 /* Returns true if some watch starts in the future: later than directly after `revision`, which is
  * this node's current revision. */
-bool watchers_are_early(struct watchers *all, uint64_t revision);
+bool watchers_start_in_future(struct watchers *all, uint64_t revision);
 /* NULL removes it from its queue */
 void watcher_enqueue(struct watcher *w, struct watcher_queue *queue);
 

@@ -103,7 +103,7 @@ static enum problem_code headline_of(const struct health_facts *f)
            : f->is_cut_off || (is_learner && !has_quorum(f)) ? PROBLEM_MEMBER_CUT_OFF
            : !has_quorum(f)                                  ? PROBLEM_NO_QUORUM
            : f->is_behind                                    ? PROBLEM_MEMBER_BEHIND
-           : f->leader_known || f->moves                     ? PROBLEM_CODE_COUNT
+           : f->leader_known || f->is_leadership_moving                     ? PROBLEM_CODE_COUNT
                                                              : PROBLEM_NO_LEADER;
 }
 
@@ -217,7 +217,7 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
     for (const struct health_member *(m) = (f)->members;                                           \
          (m) && (m) < (f)->members + (f)->members_count; (m)++)
 
-static struct problem_draft draft_on(enum problem_code code, const struct health_member *m)
+static struct problem_draft member_draft(enum problem_code code, const struct health_member *m)
 {
     return (struct problem_draft){.code = code,
                                   .subject = problem_subject(m->name),
@@ -227,10 +227,10 @@ static struct problem_draft draft_on(enum problem_code code, const struct health
 
 /* Adds a problem about a member. Its text is the member's name, followed by `first` and
  * `second`. */
-static void add_on(struct problem_list *list, enum problem_code code, const struct health_member *m,
+static void add_member_problem(struct problem_list *list, enum problem_code code, const struct health_member *m,
                    const char *first, const char *second)
 {
-    const struct problem_draft draft = draft_on(code, m);
+    const struct problem_draft draft = member_draft(code, m);
 
     problem_add(list, &draft, "%s%s%s", label_of(m).text, first, second);
 }
@@ -239,7 +239,7 @@ static void find_silent(const struct health_member *m, struct problem_list *list
 {
     const bool is_timed = m->silent_ms != HEALTH_UNKNOWN;
     const bool was_stalled = strcmp(text_of(m->disk), "stalled") == 0; /* it cannot store a term */
-    struct problem_draft draft = draft_on(PROBLEM_MEMBER_SILENT, m);
+    struct problem_draft draft = member_draft(PROBLEM_MEMBER_SILENT, m);
 
     if (m->has_bad_files) { /* the files are the cause, and a start would not help */
         return;
@@ -293,7 +293,7 @@ static void find_own_disk(const struct health_facts *f, struct problem_list *lis
     if (reason_of_disk(f)) {
         buf_printf(&text, ": %s", reason_of_disk(f));
     }
-    add_on(list, disk_code(f->disk), &self, ": disk ", buf_str(&text));
+    add_member_problem(list, disk_code(f->disk), &self, ": disk ", buf_str(&text));
     buf_done(&text);
 }
 
@@ -302,13 +302,13 @@ static void find_own_disk(const struct health_facts *f, struct problem_list *lis
 static void find_links(const struct health_facts *f, uint32_t from, struct problem_list *list)
 {
     const struct health_member *m = &f->members[from];
-    struct problem_draft draft = draft_on(PROBLEM_LINK_MISSING, m);
+    struct problem_draft draft = member_draft(PROBLEM_LINK_MISSING, m);
     struct buf text = BUF_INIT;
 
     for (uint32_t to = 0; to < f->members_count; to++) {
-        const bool is_mutual = f->members[to].lacks >> from & 1;
+        const bool is_mutual = f->members[to].missing_links >> from & 1;
 
-        if (m->lacks >> to & 1 && !(is_mutual && to < from)) {
+        if (m->missing_links >> to & 1 && !(is_mutual && to < from)) {
             draft.other_member = text.size ? 0 : (uint32_t)f->members[to].id;
             buf_printf(&text, "%s%s %s %s%s", text.size ? "; " : "", label_of(m).text,
                        is_mutual ? "and" : "cannot reach", label_of(&f->members[to]).text,
@@ -321,10 +321,10 @@ static void find_links(const struct health_facts *f, uint32_t from, struct probl
     buf_done(&text);
 }
 
-static bool all_share(const struct health_facts *f, const char *no_return)
+static bool all_share_tls_fault(const struct health_facts *f, const char *tls_fault)
 {
     MEMBER_EACH (m, f) {
-        if (strcmp(text_of(m->no_return), no_return) != 0) {
+        if (strcmp(text_of(m->tls_fault), tls_fault) != 0) {
             return false;
         }
     }
@@ -333,20 +333,20 @@ static bool all_share(const struct health_facts *f, const char *no_return)
 
 /* Adds a TLS problem for each member that cannot make new connections, or a single problem if all
  * members have the same fault. */
-static void find_no_returns(const struct health_facts *f, struct problem_list *list)
+static void find_tls_faults(const struct health_facts *f, struct problem_list *list)
 {
     const struct problem_draft all = {
         .code = PROBLEM_TLS_REFUSED,
         .advice = "Correct the clocks, or renew the certificates or the CA that have expired."};
 
     MEMBER_EACH (m, f) {
-        if (m->no_return && all_share(f, m->no_return)) {
+        if (m->tls_fault && all_share_tls_fault(f, m->tls_fault)) {
             problem_add(list, &all, "no member can make a new connection: on each, %s",
-                        m->no_return);
+                        m->tls_fault);
             return;
         }
-        if (m->no_return) {
-            add_on(list, PROBLEM_TLS_REFUSED, m, " cannot make a new connection: ", m->no_return);
+        if (m->tls_fault) {
+            add_member_problem(list, PROBLEM_TLS_REFUSED, m, " cannot make a new connection: ", m->tls_fault);
         }
     }
 }
@@ -364,14 +364,14 @@ static void find_of_members(const struct health_facts *f, struct problem_list *l
     MEMBER_EACH (m, f) {
         if (m->id != f->self && m->answers && !m->has_bad_files &&
             disk_code(m->disk) != PROBLEM_CODE_COUNT) {
-            add_on(list, disk_code(m->disk), m, ": disk ", m->disk);
+            add_member_problem(list, disk_code(m->disk), m, ": disk ", m->disk);
         }
         if (m->lag) {
-            add_on(list, PROBLEM_MEMBER_LAGS, m, " ", m->lag);
+            add_member_problem(list, PROBLEM_MEMBER_LAGS, m, " ", m->lag);
         }
         find_links(f, (uint32_t)(m - f->members), list);
     }
-    find_no_returns(f, list);
+    find_tls_faults(f, list);
 }
 
 static void add_if_reported(struct problem_list *list, enum problem_code code, const char *text)
@@ -381,11 +381,11 @@ static void add_if_reported(struct problem_list *list, enum problem_code code, c
     }
 }
 
-void health_find(const struct health_facts *f, struct problem_list *list)
+void health_find_problems(const struct health_facts *f, struct problem_list *list)
 {
     const enum problem_code headline = headline_of(f);
     const struct health_member self = self_of(f);
-    const struct problem_draft no_claim = draft_on(PROBLEM_NO_CLAIM, &self);
+    const struct problem_draft no_claim = member_draft(PROBLEM_NO_CLAIM, &self);
 
     if (headline != PROBLEM_CODE_COUNT) {
         find_headline(f, headline, list);
@@ -394,10 +394,10 @@ void health_find(const struct health_facts *f, struct problem_list *list)
         return;
     }
     if (headline == PROBLEM_CODE_COUNT && !is_counted(f)) {
-        add_on(list, PROBLEM_NO_REPORT, &self, " has no report from the leader", "");
+        add_member_problem(list, PROBLEM_NO_REPORT, &self, " has no report from the leader", "");
     }
     find_of_members(f, list);
-    if (headline == PROBLEM_CODE_COUNT && !f->moves && text_of(f->reason)[0] &&
+    if (headline == PROBLEM_CODE_COUNT && !f->is_leadership_moving && text_of(f->reason)[0] &&
         !reason_of_disk(f)) {
         problem_add(list, &no_claim, "%s", f->reason);
     }
@@ -464,8 +464,8 @@ static struct health evaluate_with_leader(const struct health_facts *f, const st
 {
     struct health h = {.status = HEALTH_HEALTHY};
 
-    if (is_counted(f) && f->reachable > f->need + f->unable + f->low + f->unlinked) {
-        h.tolerates = f->reachable - f->need - f->unable - f->low - f->unlinked;
+    if (is_counted(f) && f->reachable > f->need + f->unable + f->low + f->tolerance_lost_to_links) {
+        h.tolerates = f->reachable - f->need - f->unable - f->low - f->tolerance_lost_to_links;
     }
     if (!is_degraded_itself(list) && h.tolerates && f->reachable == f->voters) {
         h.proving_ms = f->proving_ms;
@@ -487,7 +487,7 @@ static struct health evaluate_with_leader(const struct health_facts *f, const st
                        human_member(m->id, m->name, m->has_namesake).text);
         }
     }
-    h.remark_size = put_part(f->moves && !reason_of_disk(f) ? f->reason : NULL, line);
+    h.remark_size = put_part(f->is_leadership_moving && !reason_of_disk(f) ? f->reason : NULL, line);
     return h;
 }
 

@@ -69,8 +69,8 @@ void start_times_end_scan(struct start_times *o, bool is_whole)
         }
     }
     o->count = kept;
-    o->whole_at = is_whole ? o->now : o->whole_at;
-    o->first_at = o->first_at ? o->first_at : o->whole_at;
+    o->complete_scan_at = is_whole ? o->now : o->complete_scan_at;
+    o->first_complete_scan_at = o->first_complete_scan_at ? o->first_complete_scan_at : o->complete_scan_at;
 }
 
 struct blob *start_times_send(const struct start_times *o, uint64_t now)
@@ -95,7 +95,7 @@ void start_times_merge(struct start_times *o, const struct blob *sent, uint64_t 
         const int64_t since = (int64_t)now - (int64_t)t->age_ms;
 
         if (o->count >= START_TIMES_MAX ||
-            !(is_of_leader || !o->first_at || since + JITTER_MS < (int64_t)o->first_at)) {
+            !(is_of_leader || !o->first_complete_scan_at || since + JITTER_MS < (int64_t)o->first_complete_scan_at)) {
             continue;
         }
         struct start_time *entry = find_or_add(o, t->key, since);

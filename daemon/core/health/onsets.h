@@ -28,8 +28,8 @@ struct start_times {
     uint32_t count, capacity;
     uint64_t scan;       /* counts the scans */
     uint64_t now;        /* time of the current scan */
-    uint64_t whole_at;   /* time of the last scan with a leader's report; 0 if none */
-    uint64_t first_at;   /* time of the first such scan */
+    uint64_t complete_scan_at;   /* time of the last scan with a leader's report; 0 if none */
+    uint64_t first_complete_scan_at;   /* time of the first such scan */
     bool has_new_leader; /* set by the caller; a new leader may not know the earlier times yet */
 };
 

@@ -54,7 +54,7 @@ static const struct audit_record *insert(struct audit_log *o, const struct audit
 
 /* Adds an audit record, or copies its result into the known record with the same id. Returns the
  * stored record, or NULL if nothing has changed. */
-static const struct audit_record *take(struct audit_log *o, const struct audit_record *audit)
+static const struct audit_record *merge_record(struct audit_log *o, const struct audit_record *audit)
 {
     const struct audit_record *found = audit_log_find(o, audit->id);
 
@@ -76,7 +76,7 @@ static const struct audit_record *take(struct audit_log *o, const struct audit_r
 const struct audit_record *audit_log_record(struct audit_log *o, struct audit_record audit)
 {
     audit.number = o->count ? o->items[o->count - 1].number + 1 : 1;
-    return take(o, &audit);
+    return merge_record(o, &audit);
 }
 
 /* ---- Encoding: the clock, and then each audit record ---- */
@@ -128,7 +128,7 @@ static bool decode(struct cursor *in, struct audit_record *item)
 }
 
 /* Converts a time from the sender's clock to this node's clock, given a reading of each. */
-static uint64_t translate(uint64_t at_ms, uint64_t theirs_ms, uint64_t ours_ms)
+static uint64_t to_own_clock(uint64_t at_ms, uint64_t theirs_ms, uint64_t ours_ms)
 {
     const bool agree = theirs_ms <= ours_ms + SKEW_MS && ours_ms <= theirs_ms + SKEW_MS;
     const uint64_t own_ms = agree ? at_ms : at_ms - theirs_ms + ours_ms;
@@ -147,8 +147,8 @@ void audit_log_merge(struct audit_log *o, struct cursor *in, uint64_t wall_ms, a
         if (!decode(&record, &audit)) {
             continue;
         }
-        audit.at_ms = translate(audit.at_ms, theirs_ms, wall_ms);
-        const struct audit_record *taken = take(o, &audit);
+        audit.at_ms = to_own_clock(audit.at_ms, theirs_ms, wall_ms);
+        const struct audit_record *taken = merge_record(o, &audit);
         if (taken && news) {
             news(arg, taken);
         }

@@ -117,7 +117,7 @@ static bool make_room(struct past_problems *h, enum past_rank rank)
 
 /* Copies the text and the cause of a problem into its history entry. The text is cut so that both
  * together take no more space in the file than one text. */
-static void take_words(struct past_problem *p, const struct problem *words)
+static void copy_text_and_cause(struct past_problem *p, const struct problem *words)
 {
     mem_free(p->text);
     p->text = mem_strdup(words->text);
@@ -138,7 +138,7 @@ static struct past_problem *append(struct past_problems *h, struct past_problem 
         return NULL;
     }
     item.subject = mem_strdup(words->subject);
-    take_words(&item, words);
+    copy_text_and_cause(&item, words);
     h->items = mem_grow(h->items, h->count, &h->capacity, sizeof *h->items);
     h->items[h->count] = item;
     return &h->items[h->count++];
@@ -176,7 +176,7 @@ static void extend(struct past_problems *h, struct past_problem *p, const struct
     p->proving_ms = present->proving_ms;
     /* an instance may report the cause only when it has ended */
     if (!p->cause && present->cause.code) {
-        take_words(p, present);
+        copy_text_and_cause(p, present);
         edit(h, p);
     }
     const uint64_t since_ms = before(scan->wall_ms, p->length_ms);
@@ -305,7 +305,7 @@ static bool is_scan_distrusted(struct past_problems *h, mono_ms now)
     return h->distrusted_scans > 0;
 }
 
-void past_problems_follow(struct past_problems *h, const struct past_scan *scan)
+void past_problems_update(struct past_problems *h, const struct past_scan *scan)
 {
     PAST_EACH (p, h) {
         const struct problem *present = p->has_ended ? NULL : find_present(scan->list, p);

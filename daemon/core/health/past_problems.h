@@ -59,7 +59,7 @@ struct past_scan {
     void *arg;
 };
 
-void past_problems_follow(struct past_problems *h, const struct past_scan *scan);
+void past_problems_update(struct past_problems *h, const struct past_scan *scan);
 /* Records a failure of a service as a problem without a duration. It is skipped if the history has
  * the same cause within `same_ms`, so each poll may report it again. A cause on another member
  * counts as the same only if `ignores_member` is set. */

@@ -142,7 +142,7 @@ static void set_advice(struct problem *p, const char *pattern, const struct prob
 
 /* Sets the subject, text, cause and advice of a problem from its draft. A hidden problem gets only
  * the generic texts for its code. */
-static void set_words(struct problem *p, const struct problem_draft *draft, bool is_hidden,
+static void set_texts(struct problem *p, const struct problem_draft *draft, bool is_hidden,
                       struct buf *text)
 {
     const struct problem_row *row = &problem_table[p->code];
@@ -182,7 +182,7 @@ static unsigned importance(const struct problem *p)
     return 8U * !p->is_minor + badness(p);
 }
 
-static bool follows_from_deaths(enum problem_code code)
+static bool follows_from_interrupted_snapshot(enum problem_code code)
 {
     return code == PROBLEM_MEMBER_SILENT || code == PROBLEM_MEMBER_LAGS ||
            code == PROBLEM_VOTER_UNSTEADY;
@@ -193,7 +193,7 @@ void problem_list_advise_by_cause(struct problem_list *list)
     PROBLEM_EACH (cause, list) {
         for (struct problem *p = list->items; p < list->items + list->count; p++) {
             if (cause->code == PROBLEM_SNAPSHOT_INTERRUPTED && p->member == cause->member &&
-                follows_from_deaths(p->code)) {
+                follows_from_interrupted_snapshot(p->code)) {
                 memcpy(p->advice, cause->advice, sizeof p->advice);
             }
         }
@@ -346,7 +346,7 @@ void problem_add(struct problem_list *list, const struct problem_draft *draft, c
         va_start(args, format);
         buf_vprintf(&text, format, args);
         va_end(args);
-        set_words(p, draft, list->hides_locks && (kind == SUBJECT_LOCK || kind == SUBJECT_JOB),
+        set_texts(p, draft, list->hides_locks && (kind == SUBJECT_LOCK || kind == SUBJECT_JOB),
                   &text);
         buf_done(&text);
     }

@@ -123,7 +123,7 @@ static void step(struct service_status *s, enum service_event event, service_tim
         s->at[SERVICE_COUNTS] = SERVICE_NEVER;
     } else if (from == UNC && to == DWN) {
         set_earliest(s, SERVICE_COUNTS,
-                     s->at[SERVICE_DOUBTED] < since ? s->at[SERVICE_DOUBTED] : since);
+                     s->at[SERVICE_UNCONFIRMED_SINCE] < since ? s->at[SERVICE_UNCONFIRMED_SINCE] : since);
     } else if (!states[from].is_outage || to == DWN) {
         set_earliest(s, SERVICE_COUNTS, since);
     }
@@ -280,25 +280,25 @@ void service_record_own_move(struct service_status *s, service_time now)
     step(s, OWN_MOVE, now, now);
 }
 
-void service_record_election(struct service_status *s, uint64_t unled_ms, service_time now)
+void service_record_election(struct service_status *s, uint64_t leaderless_ms, service_time now)
 {
     const bool had_failed = s->state == DWN;
 
     if (!awaits_first_start(s)) {
-        step(s, ELECTION, ago(now, unled_ms), now);
+        step(s, ELECTION, ago(now, leaderless_ms), now);
     }
     s->lost_quorum |= s->state == DWN && !had_failed;
 }
 
-void service_record_unconfirmed(struct service_status *s, uint64_t unled_ms, service_time now)
+void service_record_unconfirmed(struct service_status *s, uint64_t leaderless_ms, service_time now)
 {
     const bool may_have_run = s->state == RET || s->state == PRV;
 
-    set_earliest(s, SERVICE_DOUBTED, ago(now, unled_ms));
+    set_earliest(s, SERVICE_UNCONFIRMED_SINCE, ago(now, leaderless_ms));
     if (!states[s->state].is_idle) {
-        step(s, UNHEARD, s->at[SERVICE_DOUBTED], now);
+        step(s, UNHEARD, s->at[SERVICE_UNCONFIRMED_SINCE], now);
     }
-    s->lost_quorum |= (s->state == UNC || may_have_run) && unled_ms > SERVICE_SETTLE_MS;
+    s->lost_quorum |= (s->state == UNC || may_have_run) && leaderless_ms > SERVICE_SETTLE_MS;
 }
 
 void service_record_outage(struct service_status *s, uint64_t down_ms, service_time now)
@@ -341,7 +341,7 @@ static bool awaits_retry(const struct service_status *s, service_time now)
 static enum service_event event_of(const struct service_status *s, const struct service_observation *o,
                            service_time now)
 {
-    const bool is_doubted = s->at[SERVICE_DOUBTED] != SERVICE_NEVER;
+    const bool is_unconfirmed = s->at[SERVICE_UNCONFIRMED_SINCE] != SERVICE_NEVER;
 
     switch (o->phase) {
     case SERVICE_PHASE_UNKNOWN:
@@ -353,9 +353,9 @@ static enum service_event event_of(const struct service_status *s, const struct 
     case SERVICE_PHASE_MISSING:
         return ABSENT;
     case SERVICE_PHASE_STARTS:
-        return has_used_allowance(s, o, now) ? FAILED : is_doubted ? UNHEARD : STARTS;
+        return has_used_allowance(s, o, now) ? FAILED : is_unconfirmed ? UNHEARD : STARTS;
     case SERVICE_PHASE_RUNS:
-        return is_doubted ? UNHEARD : has_lasted(s, o, now) ? WORKS : YOUNG;
+        return is_unconfirmed ? UNHEARD : has_lasted(s, o, now) ? WORKS : YOUNG;
     case SERVICE_PHASE_STOPS:
         return s->state == PRV && has_lasted(s, &(struct service_observation){}, now) ? WORKS
                                                                                       : STOPS;
@@ -371,7 +371,7 @@ static bool is_overdue(const struct service_status *s, const struct service_obse
                        service_time now)
 {
     if (s->state == UNC) {
-        return service_age_ms(s, SERVICE_DOUBTED, now) > o->survives_ms;
+        return service_age_ms(s, SERVICE_UNCONFIRMED_SINCE, now) > o->survives_ms;
     }
     return service_is_down(s, now) && !(o->is_new_cluster && awaits_first_start(s));
 }
@@ -387,9 +387,9 @@ static void record_presence(struct service_status *s, const struct service_obser
         set_earliest(s, SERVICE_LEFT, now);
     }
     if (o->is_silent) {
-        set_earliest(s, SERVICE_DOUBTED, ago(now, o->idle_ms));
+        set_earliest(s, SERVICE_UNCONFIRMED_SINCE, ago(now, o->idle_ms));
     } else if (!o->is_unheard && (o->phase != SERVICE_PHASE_STOPS || s->state != UNC)) {
-        s->at[SERVICE_DOUBTED] = SERVICE_NEVER;
+        s->at[SERVICE_UNCONFIRMED_SINCE] = SERVICE_NEVER;
     }
     s->has_started &= o->phase != SERVICE_PHASE_STARTS && (!o->member || o->member == s->member);
     s->member = o->member;
@@ -452,7 +452,7 @@ void service_observe(struct service_record *r, const struct service_observation 
     } else if (event == YOUNG && s->state != PRV) {
         s->at[SERVICE_RESUMED] = ago(now, o->running_ms);
     }
-    const service_time since = event == UNHEARD ? s->at[SERVICE_DOUBTED] : ago(now, o->failing_ms);
+    const service_time since = event == UNHEARD ? s->at[SERVICE_UNCONFIRMED_SINCE] : ago(now, o->failing_ms);
     step(s, event, since, now);
     if (is_overdue(s, o, now)) {
         step(s, OVERDUE, now, now);

@@ -52,18 +52,18 @@ bool sites_depend_on_one(const struct sites *s)
     return false;
 }
 
-bool sites_need(const struct sites *s, const char *site)
+bool sites_is_critical(const struct sites *s, const char *site)
 {
     return holds_quorum(s, site) &&
            voters_at(s, site, s->count) + voters_at(s, "", s->count) < s->count;
 }
 
-bool sites_need_first(const struct sites *s, uint32_t voter)
+bool sites_is_first_of_critical(const struct sites *s, uint32_t voter)
 {
-    return !voters_at(s, s->of_voters[voter], voter) && sites_need(s, s->of_voters[voter]);
+    return !voters_at(s, s->of_voters[voter], voter) && sites_is_critical(s, s->of_voters[voter]);
 }
 
-void sites_put_need(const struct sites *s, const char *site, struct buf *out)
+void sites_describe_critical(const struct sites *s, const char *site, struct buf *out)
 {
     buf_printf(
         out, "site %s has %" PRIu32 " of the %" PRIu32 " voters, so its loss would end the quorum",

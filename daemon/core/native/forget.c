@@ -33,7 +33,7 @@ static void refuse(struct call *call, const char *what, uint32_t member)
 
 /* Refuses the call and returns true if the lock still has a holder, or a candidate outside its
  * queue. */
-static bool is_wanted(struct call *call)
+static bool refuse_if_in_use(struct call *call)
 {
     const struct state *state = call_state(call);
     const struct cursor name = native_lock_name(call);
@@ -83,7 +83,7 @@ static void forget(struct call *call)
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
-    if (native_refuse_paused(call, -RD_ECONFLICT, "so it is not forgotten") || is_wanted(call)) {
+    if (native_refuse_paused(call, -RD_ECONFLICT, "so it is not forgotten") || refuse_if_in_use(call)) {
         return;
     }
     if (!run.revision &&

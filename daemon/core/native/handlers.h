@@ -8,12 +8,12 @@
 
 /* Returns true if this node's state forbids the write. The call then has the error code and the
  * reason. */
-typedef bool native_objection(struct call *call);
+typedef bool native_refusal_fn(struct call *call);
 
 struct native { /* the `own` of each call */
     struct admin_request request;
     struct native_options options;
-    native_objection *objects;
+    native_refusal_fn *refuses;
     call_step *write;
     /* the lease that a put takes from its key, as far as this node knows */
     uint64_t previous_lease;
@@ -38,21 +38,21 @@ bool native_record_release(struct call *call, const struct state_kv *kv);
 /* Like native_reply(), but first adds the name of the lock that the write has released, if any, to
  * the JSON. */
 void native_reply_released(struct call *call);
-/* Runs `write`, unless `objects` refuses it. This node may lag, so a refusal is checked again after
+/* Runs `write`, unless `refuses` refuses it. This node may lag, so a refusal is checked again after
  * a read, and only then ends the call. */
-void native_write_unless(struct call *call, native_objection *objects, call_step *write);
-native_objection native_lacks_leases;
-void native_beat(struct call *call, uint64_t revision);
+void native_write_unless(struct call *call, native_refusal_fn *refuses, call_step *write);
+native_refusal_fn native_lacks_leases;
+void native_send_heartbeat(struct call *call, uint64_t revision);
 /* Puts a stream to sleep until there are changes or its next heartbeat, and then runs `next`. Sends
  * a heartbeat first if one is due. */
-void native_rest(struct call *call, uint64_t revision, call_step *next);
+void native_wait_for_changes(struct call *call, uint64_t revision, call_step *next);
 
 /* Ends the call with an error, because its write would remove the holder of the lock `released`.
  * Defined in keys.c. */
 void native_refuse_release(struct call *call);
 /* Refuses the call and returns true if its lease holds a lock, and the client is not known to be
  * that holder. Defined in leases.c. */
-bool native_spare_holder(struct call *call);
+bool native_protect_holder(struct call *call);
 
 call_step native_get, native_list, native_put, native_delete;                 /* keys.c */
 call_step native_watch;                                                       /* watch.c */
@@ -94,7 +94,7 @@ void native_put_status_record(const struct call *call, uint32_t flags, struct bl
 /* Adds the JSON fields `differs` and `difference` if the request has other addresses or units than
  * the holder. */
 void native_put_difference(const struct call *call, const struct state_kv *holder, struct jw *j);
-void native_put_standing(const struct call *call, const struct state_kv *own,
+void native_put_candidate_status(const struct call *call, const struct state_kv *own,
                          const struct state_kv *holder, struct jw *j);
 
 #endif

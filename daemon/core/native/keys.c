@@ -107,14 +107,14 @@ static bool has_stale_fence(struct call *call)
 {
     const struct admin_request *r = native_request(call);
 
-    if (!r->lock || lock_admits(call_state(call), r->lock, r->fence, call->why, sizeof call->why)) {
+    if (!r->lock || lock_fence_matches(call_state(call), r->lock, r->fence, call->why, sizeof call->why)) {
         return false;
     }
     call->code = -RD_ESTALE_FENCE;
     return true;
 }
 
-static bool objects(struct call *call)
+static bool refuses_write(struct call *call)
 {
     const struct admin_request *r = native_request(call);
 
@@ -160,7 +160,7 @@ static void write_now(struct call *call)
 
 static void write_if_admitted(struct call *call)
 {
-    native_write_unless(call, objects, write_now);
+    native_write_unless(call, refuses_write, write_now);
 }
 
 /* Returns true if the key has the form of a lock candidate's key, NAME/LEASE. */

@@ -19,7 +19,7 @@ enum { RELEASE_AGAIN_MS = 100 };
 
 static void reply_lease(struct call *call)
 {
-    if (call->time.keep && lock_candidate_is_evicted(call)) {
+    if (call->time.renews && lock_candidate_is_evicted(call)) {
         return;
     }
     if (call->code == 0 && call->time.ttl_s == 0) {
@@ -38,8 +38,8 @@ static void reply_lease(struct call *call)
 void native_add_lease(struct call *call)
 {
     static const struct state_compare for_a_lock = {.type = STATE_COMPARE_VERSION,
-                                                    .key = (const uint8_t *)OWN_PREFIX,
-                                                    .key_size = sizeof OWN_PREFIX - 1};
+                                                    .key = (const uint8_t *)INTERNAL_PREFIX,
+                                                    .key_size = sizeof INTERNAL_PREFIX - 1};
 
     native_draw_lease(call);
     const struct state_op grant = native_grant(native_request(call));
@@ -68,7 +68,7 @@ void native_renew(struct call *call)
 
 static enum lock_end reason_of(const struct call *call)
 {
-    return lock_end_given(native_request(call)->reason);
+    return lock_end_from_client(native_request(call)->reason);
 }
 
 static bool is_settled(const struct call *call)
@@ -158,7 +158,7 @@ static void skip_and_release(struct call *call)
  * holder releases its lock by the same request with which an operator would take it away, and raftd
  * can distinguish them in only two cases: `raftctl remove-lease` sends `unless_held`, and a holder
  * that yields, such as `raftctl lock`, never uses HTTP. */
-bool native_spare_holder(struct call *call)
+bool native_protect_holder(struct call *call)
 {
     const struct admin_request *r = native_request(call);
     const struct native *own = native_of(call);
@@ -180,9 +180,9 @@ static void revoke_now(struct call *call)
     struct native *own = native_of(call);
     bool yields = r->yields && !call->user;
 
-    own->flag_count = own_count(call_state(call), call->lease);
+    own->flag_count = internal_keys_of_lease(call_state(call), call->lease);
     state_each_leased(call_state(call), call->lease, find_holder_key, &(struct holder_search){call, 0});
-    if (native_spare_holder(call)) {
+    if (native_protect_holder(call)) {
         return;
     }
     own->last_sent = state_index(call_state(call));

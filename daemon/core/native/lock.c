@@ -29,7 +29,7 @@ uint64_t lock_holder_hash(const struct state_kv *holder)
     return holder->lease ? hash64(holder->mod_revision, holder->key, holder->key_size) | 2U : 1;
 }
 
-bool lock_admits(const struct state *state, const struct blob *name, uint64_t fence, char *why,
+bool lock_fence_matches(const struct state *state, const struct blob *name, uint64_t fence, char *why,
                  size_t why_size)
 {
     const struct state_kv holder = lock_holder(state, name);
@@ -82,7 +82,7 @@ static void put_member(struct jw *j, const struct node *node, raft_id id)
     if (name[0]) {
         jw_str(j, "member_name", name);
     }
-    jw_flag(j, "has_namesake", id && node_has_namesake(node, id));
+    jw_flag(j, "has_namesake", id && node_name_is_ambiguous(node, id));
 }
 
 void lock_put_pause(struct jw *j, const struct node *node, struct cursor name)
@@ -201,10 +201,10 @@ static bool has_word(struct cursor words, struct cursor word)
  * if those of `other` are unknown, because a client leaves out a list that is too long. */
 static void put_surplus(const struct status_record *n, const struct status_record *other, struct buf *out)
 {
-    for (struct cursor words = n->parts; words.left && (other->parts.left || !other->setup);) {
+    for (struct cursor words = n->setup_parts; words.left && (other->setup_parts.left || !other->setup_hash);) {
         const struct cursor word = take_word(&words);
 
-        if (!has_word(other->parts, word)) {
+        if (!has_word(other->setup_parts, word)) {
             buf_printf(out, "%s%.*s", out->size ? " " : "", (int)word.left, word.data);
         }
     }
@@ -217,7 +217,7 @@ void lock_put_difference(struct jw *j, const char *key, const struct status_reco
 
     put_surplus(own, of_holder, &has);
     put_surplus(of_holder, own, &lacks);
-    if (own->setup == of_holder->setup) {
+    if (own->setup_hash == of_holder->setup_hash) {
         buf_put_str(&text, "it has the holder's units in another order");
     } else if (has.size && lacks.size) {
         buf_printf(&text, "it has %s, and the holder has %s", buf_str(&has), buf_str(&lacks));

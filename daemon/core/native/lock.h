@@ -23,7 +23,7 @@ uint64_t lock_holder_hash(const struct state_kv *holder);
 /* Returns true if the lock's holder has this fencing token, and otherwise writes the reason to
  * `why`. A state that lags may wrongly refuse. If it accepts, the transaction checks the token
  * again. */
-bool lock_admits(const struct state *state, const struct blob *name, uint64_t fence, char *why,
+bool lock_fence_matches(const struct state *state, const struct blob *name, uint64_t fence, char *why,
                  size_t why_size);
 
 /* A candidate's state, from the flags of its lease (core/state/own.h) and its status record. */

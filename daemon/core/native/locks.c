@@ -54,7 +54,7 @@ static void refuse_held(struct call *call)
     const struct state_kv holder = holder_of(call);
     struct buf *json = call_text(call);
 
-    if (!call->sink->fits(call->client, holder.value_size) && call_blocks(call, refuse_held)) {
+    if (!call->sink->fits(call->client, holder.value_size) && call_block_if_full(call, refuse_held)) {
         call->sink->hold(call->client);
         return;
     }
@@ -127,7 +127,7 @@ void native_unlock(struct call *call)
         return;
     }
     if (lock_queue_own_key(&call->candidate->queue, call_state(call), &own) &&
-        native_record_release(call, &own) && native_spare_holder(call)) {
+        native_record_release(call, &own) && native_protect_holder(call)) {
         return;
     }
     call_write(call, lock_queue_resign(&call->candidate->queue), unlocked);
@@ -144,7 +144,7 @@ static void entered(struct call *call)
 }
 
 /* Submits the transaction that joins the queue, with the candidate's status record. The flag
- * OWN_CHOSEN is put only once, because a candidate joins again after a reload, and a second put
+ * CANDIDATE_FLAG_CHOSEN is put only once, because a candidate joins again after a reload, and a second put
  * would be mistaken for the choice of a planned move. */
 static void enter_now(struct call *call)
 {
@@ -158,9 +158,9 @@ static void enter_now(struct call *call)
     native_put_status_record(call, 0, NULL, &memory, &more);
     if (queue.member && r->record_flags & CANDIDATE_STARTS &&
         !candidate_flags_find(call_state(call), call->lease).is_starting) {
-        more.ops[more.ops_count++] = candidate_flag_op(STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
+        more.ops[more.ops_count++] = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_CHOSEN, call->lease, &key);
     }
-    queue.more = &more;
+    queue.extra_ops = &more;
     struct blob *txn =
         lock_queue_enter(&queue, r->value ? r->value->data : NULL, r->value ? r->value->size : 0, 0);
     buf_done(&memory);
@@ -202,7 +202,7 @@ static bool refuse_evicted(struct call *call)
            lock_candidate_is_evicted(call);
 }
 
-static void marked(struct call *call)
+static void flags_written(struct call *call)
 {
     call_reply(call, NULL);
 }
@@ -211,7 +211,7 @@ static void marked(struct call *call)
  * for a disk. If the write fails, the next renewal repeats it. */
 static void write_flag_updates(struct call *call)
 {
-    call_write(call, blob_take(&call->txn), marked);
+    call_write(call, blob_take(&call->txn), flags_written);
 }
 
 /* Returns true if the call's client holds the lock and is starting its work again. A holder that is
@@ -239,7 +239,7 @@ static void plan_flag_updates(struct call *call, uint32_t flags)
     native_put_status_record(call, flags, r->value, &memory, &txn);
     if (candidate_flags_find(call_state(call), call->lease).is_starting ? r->runs : starts_again(call)) {
         txn.ops[txn.ops_count++] =
-            candidate_flag_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT, OWN_CHOSEN, call->lease, &key);
+            candidate_flag_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT, CANDIDATE_FLAG_CHOSEN, call->lease, &key);
     }
     call->txn = txn.ops_count ? state_txn_blob(&txn) : NULL;
     if (!call->txn && !(flags & CANDIDATE_OUTSIDE)) {
@@ -252,7 +252,7 @@ static void plan_flag_updates(struct call *call, uint32_t flags)
     buf_done(&memory);
 }
 
-static void reply_standing(struct call *call)
+static void reply_candidate_status(struct call *call)
 {
     const struct uuid cluster = calls_cluster(call->calls);
     struct raft_view view;
@@ -275,7 +275,7 @@ static void reply_standing(struct call *call)
     jw_u64(&json, "term", view.term);
     jw_u64(&json, "node", call->calls->config.id);
     jw_str(&json, "cluster_id", UUID_TEXT(&cluster));
-    native_put_standing(call, &own, &holder, &json);
+    native_put_candidate_status(call, &own, &holder, &json);
     jw_object_end(&json);
     if (holder.lease == call->lease) {
         call_record_delay(call);
@@ -286,7 +286,7 @@ static void reply_standing(struct call *call)
 
 static void renew(struct call *call)
 {
-    call_ask(call, ASK_RENEW, call_deadline(call), reply_standing);
+    call_ask(call, ASK_RENEW, call_deadline(call), reply_candidate_status);
 }
 
 /* Renews a candidate's lease, and answers with its state in the queue. A read comes first, because
@@ -299,7 +299,7 @@ void native_hold(struct call *call)
     }
 }
 
-static void reply_noted(struct call *call)
+static void reply_outside_queue(struct call *call)
 {
     if (call->code == 0 && call->time.ttl_s == 0) {
         call_fail(call, -RD_ENO_LEASE, lock_candidate_gone_text);
@@ -313,7 +313,7 @@ void native_note(struct call *call)
 {
     if (begin(call)) {
         call_record_renewal(call);
-        call_ask(call, ASK_RENEW, call_deadline(call), reply_noted);
+        call_ask(call, ASK_RENEW, call_deadline(call), reply_outside_queue);
     }
 }
 
@@ -379,7 +379,7 @@ static void watch_flags(struct call *call, uint64_t lease)
 
 /* Returns a nonzero hash of everything that a lock's watcher acts on, to detect changes. A drain
  * does not change it for the holder, so that a move can choose the successor first. */
-static uint64_t news_of(const struct call *call, const struct state_kv *holder, uint64_t lease)
+static uint64_t watched_state_hash(const struct call *call, const struct state_kv *holder, uint64_t lease)
 {
     const struct candidate_flags c = candidate_flags_find(call_state(call), lease);
     const uint32_t noted = status_record_find(call_state(call), native_lock_name(call), lease).flags;
@@ -403,14 +403,14 @@ static uint64_t news_of(const struct call *call, const struct state_kv *holder, 
  * the loss of its key, before the next renewal. */
 static void follow(struct call *call)
 {
-    if (call_blocks(call, follow)) {
+    if (call_block_if_full(call, follow)) {
         return;
     }
     const struct state_kv holder = holder_of(call);
     uint64_t lease = call->lease ? call->lease : holder.lease;
     lock_candidate_watch(call);
     watch_flags(call, lease);
-    uint64_t mark = news_of(call, &holder, lease);
+    uint64_t mark = watched_state_hash(call, &holder, lease);
     if (native_of(call)->last_sent != mark) {
         struct buf *json = call_text(call);
 
@@ -418,7 +418,7 @@ static void follow(struct call *call)
         lock_report(json, call->calls->config.node, native_request(call)->key, &holder);
         call_send(call, &(struct native_news){.topic = NATIVE_NEWS_HOLDER, .holder = json});
     }
-    native_rest(call, 0, follow);
+    native_wait_for_changes(call, 0, follow);
 }
 
 void native_watch_holder(struct call *call)
@@ -464,7 +464,7 @@ bool native_find_holder(struct call *call, struct state_kv *holder)
         return false;
     }
     if (r->fence_set &&
-        !lock_admits(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
+        !lock_fence_matches(call_state(call), r->key, r->fence, call->why, sizeof call->why)) {
         call_fail(call, -RD_ESTALE_FENCE, call->why);
         return false;
     }

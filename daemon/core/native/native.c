@@ -44,7 +44,7 @@ struct call *native_call(struct frontend *frontend, const struct method *method,
                          const struct sink *sink, void *client)
 {
     struct call *call = call_new(frontend, method, sink, client);
-    struct native *own = call_own(call, sizeof *own, done);
+    struct native *own = call_alloc_state(call, sizeof *own, done);
 
     own->request = admin_request_take(request);
     own->options = *options;

@@ -54,7 +54,7 @@ static bool is_far_after(uint64_t time, uint64_t earlier, uint64_t every_ms)
 static bool is_other_clock(const struct run_times *last, uint64_t every_ms, uint64_t fired)
 {
     return is_far_after(last->fired, fired, every_ms) ||
-           (last->ahead && !is_far_after(last->ahead, fired, every_ms) &&
+           (last->ahead_clock_at && !is_far_after(last->ahead_clock_at, fired, every_ms) &&
             is_far_after(fired, last->fired, every_ms));
 }
 
@@ -62,18 +62,18 @@ static enum period_decision evaluate_by_age(const struct run_times *last, uint64
                                         uint64_t fired, struct run_times *next)
 {
     const bool is_ahead = fired > last->fired;
-    const bool has_waited = last->waits && !is_far_after(last->waits, fired, every_ms) &&
-                            fired <= last->waits + LONGEST(every_ms) + RAREST_TIMER_MS;
+    const bool has_waited = last->skew_seen_at && !is_far_after(last->skew_seen_at, fired, every_ms) &&
+                            fired <= last->skew_seen_at + LONGEST(every_ms) + RAREST_TIMER_MS;
 
-    if (has_waited && fired >= last->waits + shortest_gap(LONGEST(every_ms))) {
-        next->ahead = is_ahead ? 0 : last->fired;
+    if (has_waited && fired >= last->skew_seen_at + shortest_gap(LONGEST(every_ms))) {
+        next->ahead_clock_at = is_ahead ? 0 : last->fired;
         next->changed_clock = true;
         return PERIOD_DUE;
     }
     *next = *last;
     if (!has_waited) {
-        next->waits = fired;
-        next->ahead = is_ahead ? fired : last->ahead;
+        next->skew_seen_at = fired;
+        next->ahead_clock_at = is_ahead ? fired : last->ahead_clock_at;
     }
     return PERIOD_OTHER_CLOCK;
 }
@@ -86,11 +86,11 @@ static enum period_decision evaluate_by_period(const struct run_times *last, uin
 
     if (fired >= last->fired + pause && fired + slack >= end) {
         next->counts_at = mono_later(fired, end);
-        next->ahead = fired < last->ahead ? last->ahead : 0;
+        next->ahead_clock_at = fired < last->ahead_clock_at ? last->ahead_clock_at : 0;
         return PERIOD_DUE;
     }
     *next = *last;
-    next->waits = 0;
+    next->skew_seen_at = 0;
     const bool is_of_earlier_period =
         period_end(every_ms, fired) < end && fired + 2 * slack <= last->fired;
     return is_of_earlier_period ? PERIOD_DONE : PERIOD_DUE_AGAIN;
@@ -98,7 +98,7 @@ static enum period_decision evaluate_by_period(const struct run_times *last, uin
 
 bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fired)
 {
-    return !last->waits && !is_far_after(fired, last->fired, every_ms) &&
+    return !last->skew_seen_at && !is_far_after(fired, last->fired, every_ms) &&
            !is_far_after(last->fired, fired, every_ms);
 }
 

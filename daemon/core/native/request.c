@@ -169,12 +169,12 @@ static void require_revisions(const struct admin_request *r, const struct state 
     if (!c) {
         return;
     }
-    if (c->match.is_any) {
+    if (c->match.matches_any) {
         require(r->key, STATE_NOT_EQUAL, 0, txn);
     } else if (c->match.is_given) {
         require(r->key, STATE_EQUAL, revision_to_match(r, state), txn);
     }
-    if (c->none_match.is_any) {
+    if (c->none_match.matches_any) {
         require(r->key, STATE_EQUAL, 0, txn);
     }
     for (size_t i = 0; i < c->none_match.count; i++) {

@@ -109,16 +109,16 @@ void native_put_status_record(const struct call *call, uint32_t flags, struct bl
                  (preferred_member(call) == call->calls->config.id ? CANDIDATE_PREFERRED : 0) |
                  (flags ? exclusion_of(call) : 0),
         .member = call->calls->config.id,
-        .setup = r->setup,
+        .setup_hash = r->setup,
         .confirmed = r->confirms,
         .name = native_lock_name(call),
         .why = kept_why(why),
         .public_why = kept_why(r->public_why),
         .units = kept_units(r->units),
-        .parts = parts_of(r),
+        .setup_parts = parts_of(r),
         .facts = cursor_over(r->facts ? r->facts->data : NULL, r->facts ? r->facts->size : 0)};
 
-    if (note.member && (admin_request_facts(r).label[0] || note.setup || note.units.left ||
+    if (note.member && (admin_request_facts(r).label[0] || note.setup_hash || note.units.left ||
                         note.flags & ~(uint32_t)CANDIDATE_ABILITIES ||
                         status_record_find(call_state(call), note.name, note.lease).flags)) {
         status_record_put(call_state(call), &note, memory, txn);
@@ -131,7 +131,7 @@ static bool is_outdone(const struct call *call, struct state_kv at)
     const struct state *state = call_state(call);
     struct standby_facts facts = call_standby_facts(call);
 
-    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_candidate_after(state, at.key, at.key_size, &at);
          i++) {
         const uint32_t flags = status_record_find(state, native_lock_name(call), at.lease).flags;
 
@@ -154,7 +154,7 @@ static bool precedes_untried(const struct call *call, struct state_kv at, bool h
     struct standby_facts facts = call_standby_facts(call);
     bool has_alike = !holds, has_differing = false;
 
-    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_candidate_after(state, at.key, at.key_size, &at);
          i++) {
         const uint32_t found = standby_obstacles(&facts, &at, 0) & (obstacles | STANDBY_DIFFERS);
         const bool is_tried =
@@ -217,7 +217,7 @@ static bool is_alike(const struct call *call, const struct status_record *other)
 {
     const struct admin_request *r = native_request(call);
 
-    return status_record_same_setup(&(struct status_record){.setup = r->setup, .parts = parts_of(r)}, other);
+    return status_record_same_setup(&(struct status_record){.setup_hash = r->setup, .setup_parts = parts_of(r)}, other);
 }
 
 static bool differs_from(const struct call *call, const struct status_record *of_holder)
@@ -232,7 +232,7 @@ static bool outnumbers(const struct call *call, struct state_kv at, const struct
     const struct state *state = call_state(call);
     int lead = -1;
 
-    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+    for (uint32_t i = 0; i < LOCK_WAITING_MAX && state_candidate_after(state, at.key, at.key_size, &at);
          i++) {
         const struct status_record n = status_record_find(state, native_lock_name(call), at.lease);
 
@@ -277,7 +277,7 @@ void native_put_difference(const struct call *call, const struct state_kv *holde
     if (differs_from(call, &of_holder)) {
         jw_bool(j, "differs", true);
         lock_put_difference(j, "difference",
-                            &(struct status_record){.setup = r->setup, .parts = parts_of(r)}, &of_holder);
+                            &(struct status_record){.setup_hash = r->setup, .setup_parts = parts_of(r)}, &of_holder);
     }
 }
 
@@ -292,7 +292,7 @@ static bool stays_with_leader(const struct call *call)
            !native_pause_of(call).revision;
 }
 
-void native_put_standing(const struct call *call, const struct state_kv *own,
+void native_put_candidate_status(const struct call *call, const struct state_kv *own,
                          const struct state_kv *holder, struct jw *j)
 {
     const struct admin_request *r = native_request(call);
@@ -303,7 +303,7 @@ void native_put_standing(const struct call *call, const struct state_kv *own,
     native_put_difference(call, holder, j);
     put_rank(call, own, own->lease == holder->lease, j);
     if (r->record_flags & CANDIDATE_RETESTS && own->lease != holder->lease) {
-        jw_u64(j, "choice", standby_choice(call_state(call), own));
+        jw_u64(j, "choice", standby_chosen_revision(call_state(call), own));
     } else if (r->record_flags & CANDIDATE_RETESTS) {
         jw_u64(j, "attach_timeouts", lock_analysis_attach_timeouts(record_of(call)));
     }

@@ -44,7 +44,7 @@ bool native_record_release(struct call *call, const struct state_kv *kv)
     uint16_t prefix_size = state_candidate_prefix(kv);
     struct state_kv ahead;
 
-    if (prefix_size && !state_ahead(call_state(call), kv->key, kv->key_size, &ahead)) {
+    if (prefix_size && !state_candidate_before(call_state(call), kv->key, kv->key_size, &ahead)) {
         native_of(call)->released = blob_copy(kv->key, prefix_size - 1U);
     }
     return native_of(call)->released != NULL;
@@ -65,18 +65,18 @@ void native_reply_released(struct call *call)
 
 static void write_after_read(struct call *call)
 {
-    if (native_of(call)->objects(call)) {
+    if (native_of(call)->refuses(call)) {
         (void)call_failed(call);
     } else {
         native_of(call)->write(call);
     }
 }
 
-void native_write_unless(struct call *call, native_objection *objects, call_step *write)
+void native_write_unless(struct call *call, native_refusal_fn *refuses, call_step *write)
 {
-    native_of(call)->objects = objects;
+    native_of(call)->refuses = refuses;
     native_of(call)->write = write;
-    if (objects(call)) {
+    if (refuses(call)) {
         call_read(call, write_after_read);
     } else {
         write(call);
@@ -97,7 +97,7 @@ bool native_lacks_leases(struct call *call)
 
 /* ---- Streams ---- */
 
-void native_beat(struct call *call, uint64_t revision)
+void native_send_heartbeat(struct call *call, uint64_t revision)
 {
     struct native *own = native_of(call);
 
@@ -105,13 +105,13 @@ void native_beat(struct call *call, uint64_t revision)
     call_send(call, &(struct native_news){.topic = NATIVE_NEWS_NOTHING, .revision = revision});
 }
 
-void native_rest(struct call *call, uint64_t revision, call_step *next)
+void native_wait_for_changes(struct call *call, uint64_t revision, call_step *next)
 {
     struct native *own = native_of(call);
 
     if (own->options.beat_ms && call->calls->now >= own->beat_at) {
         own->beat_at = call->calls->now + own->options.beat_ms;
-        native_beat(call, revision);
+        native_send_heartbeat(call, revision);
     }
     call_sleep(call, own->options.beat_ms ? own->beat_at : UINT64_MAX, next);
 }

@@ -33,7 +33,7 @@ static void send_revision(struct call *call)
     uint64_t revision = watch_revision(call->watches->open);
 
     if (native_of(call)->last_sent < revision) {
-        native_beat(call, revision);
+        native_send_heartbeat(call, revision);
     }
 }
 
@@ -67,7 +67,7 @@ static enum watch_found send_changes(struct call *call)
 
 static void follow(struct call *call)
 {
-    if (call_blocks(call, follow)) {
+    if (call_block_if_full(call, follow)) {
         return;
     }
     enum watch_found found = send_changes(call);
@@ -77,10 +77,10 @@ static void follow(struct call *call)
     } else if (found != WATCH_IDLE && revision < state_revision(call_state(call))) {
         call_yield(call, follow);
     } else if (call->frontend->is_draining) {
-        native_beat(call, revision);
+        native_send_heartbeat(call, revision);
         call_reply(call, NULL);
     } else {
-        native_rest(call, revision, follow);
+        native_wait_for_changes(call, revision, follow);
     }
 }
 

@@ -49,7 +49,7 @@ enum application_rank application_rank_of(enum application_kind kind)
                                      : APPLICATION_OTHER;
 }
 
-uint32_t application_numbers(enum application_rank rank)
+uint32_t application_unnamed_max(enum application_rank rank)
 {
     return rank == APPLICATION_TIMED ? 1 : APPLICATION_NUMBERS_MAX;
 }
@@ -81,7 +81,7 @@ struct application_label application_label(const struct application_key *key)
     return label;
 }
 
-bool application_list_counts(const struct application_list *list, const struct application_key *key)
+bool application_list_includes(const struct application_list *list, const struct application_key *key)
 {
     for (uint32_t i = 0; i < list->count; i++) {
         if (strcmp(list->names[i], key->name) == 0) {
@@ -95,7 +95,7 @@ const struct instance_status instance_status_empty = {.since_ms = APPLICATION_NE
                                                         .gone_ms = APPLICATION_NEVER,
                                                         .lost_ms = APPLICATION_NEVER,
                                                         .failed_ms = APPLICATION_NEVER,
-                                                        .ailed_ms = APPLICATION_NEVER};
+                                                        .check_failing_ms = APPLICATION_NEVER};
 
 static uint32_t aged(uint32_t age_ms, mono_ms ms)
 {
@@ -109,7 +109,7 @@ void instance_status_age(struct instance_status *c, mono_ms ms)
     c->gone_ms = aged(c->gone_ms, ms);
     c->lost_ms = aged(c->lost_ms, ms);
     c->failed_ms = aged(c->failed_ms, ms);
-    c->ailed_ms = aged(c->ailed_ms, ms);
+    c->check_failing_ms = aged(c->check_failing_ms, ms);
     c->suspect_ms -= (uint32_t)min_u64(c->suspect_ms, ms);
     c->failures = c->suspect_ms ? c->failures : 0;
     c->crashes = c->suspect_ms || c->lost_ms < APPLICATION_MEMORY_MS ? c->crashes : 0;

@@ -178,7 +178,7 @@ enum application_kind { KIND_TRUSTED_EXEC, KIND_EXEC, KIND_TIMED, KIND_STREAM, K
 enum application_kind application_kind_of(bool is_exec, enum application_rank rank);
 enum application_rank application_rank_of(enum application_kind kind);
 /* Returns how many unnamed instances of one kind with this rank are tracked separately. */
-uint32_t application_numbers(enum application_rank rank);
+uint32_t application_unnamed_max(enum application_rank rank);
 
 struct application_key {
     enum application_kind kind;
@@ -193,7 +193,7 @@ struct application_label { /* the name, or else the kind and number: "(exec 2)" 
 };
 struct application_label application_label(const struct application_key *key);
 
-bool application_list_counts(const struct application_list *list,
+bool application_list_includes(const struct application_list *list,
                              const struct application_key *key);
 
 #define APPLICATION_NEVER UINT32_MAX
@@ -208,7 +208,7 @@ struct instance_status {
     uint32_t gone_ms; /* since the end of the last instance for which instance_works() held */
     uint32_t lost_ms, failed_ms;
     /* since the first of the failed checks that end its current or last instance */
-    uint32_t ailed_ms;
+    uint32_t check_failing_ms;
 
     /* remaining time for which it is suspect, after a failure or a second loss */
     uint32_t suspect_ms;

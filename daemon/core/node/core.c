@@ -3,7 +3,7 @@
 /* Returns true if the outgoing message `m` results from the handover in n->offer: a vote request,
  * or one of the new leader's first appends. Appends count because a learner gets no vote
  * request. */
-static bool follows_offer(const struct node *n, const struct raft_msg *m)
+static bool results_from_handover(const struct node *n, const struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_APPEND) {
         return n->offer.to == m->from && n->now < n->led_since + n->config.raft.election_timeout_ms;
@@ -17,11 +17,11 @@ static void add_handover_reason(const struct node *n, struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_TIMEOUT_NOW) {
         m->handover_reason = n->handover.current.phase ? n->handover.current.reason : HANDOVER_REASON_NONE;
-        m->subject = m->handover_reason ? n->handover.current.subject : 0;
+        m->reason_subject = m->handover_reason ? n->handover.current.subject : 0;
         m->moves = m->handover_reason ? n->handover.current.moves : 0;
-    } else if (m->term == n->offer.term + 1 && n->offer.reason && follows_offer(n, m)) {
+    } else if (m->term == n->offer.term + 1 && n->offer.reason && results_from_handover(n, m)) {
         m->handover_reason = n->offer.reason;
-        m->subject = n->offer.subject;
+        m->reason_subject = n->offer.subject;
     }
 }
 
@@ -51,7 +51,7 @@ void core_step(struct node *n, const struct raft_event *event)
 
 bool core_may_change(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     return view.state == RAFT_LEADER && view.leader_committed && !view.change_pending &&
            !view.transfer;

@@ -9,12 +9,12 @@ void node_link_up(struct node *n, raft_id id, const char *address)
 
     if (peer && !peer->up && targets_include(n, id, address)) {
         peer->up = true;
-        (void)snprintf(peer->linked, sizeof peer->linked, "%s", address);
+        (void)snprintf(peer->link_address, sizeof peer->link_address, "%s", address);
         copies_link_up(n, &peer->hello);
         writes_lost(n, id); /* what was sent over the old link may be lost */
         writes_link_up(n);
         link_reports_up(n, id);
-        report_has_news(n);
+        report_refresh_now(n);
     }
 }
 
@@ -23,10 +23,10 @@ void node_link_down(struct node *n, raft_id id)
     struct node_peer *peer = known_find(n, id);
 
     if (peer && peer->up) {
-        peer->lost = n->now;
+        peer->link_lost_at = n->now;
         peer->up = false;
         address_lost(n, id);
-        report_has_news(n);
+        report_refresh_now(n);
     }
     node_messages_lost(n, id);
 }
@@ -64,7 +64,7 @@ void node_refused(struct node *n, raft_id peer, const struct peer_refusal *refus
     if (refusal->is_survivor || shows_split(n, peer, refusal)) {
         refusals_record_conflict(n, &n->refusals.survivor, peer);
     }
-    if (trust_peer(n, peer) && refusals_take_removal(n, peer, refusal)) {
+    if (trust_peer(n, peer) && refusals_accept_removal(n, peer, refusal)) {
         core_step(n, &(struct raft_event){.type = RAFT_EV_REMOVED});
         writes_removed(n, false);
         reads_removed(n);
@@ -82,7 +82,7 @@ void node_unreachable(struct node *n, raft_id peer, int code, const char *why,
 {
     if ((code == -RD_EWRONG_CLUSTER || (signs.foreign && signs.foreign != peer)) &&
         membership_find(raft_membership(n->raft), peer)) {
-        refusals_record_conflict(n, &n->refusals.estranged, peer);
+        refusals_record_conflict(n, &n->refusals.foreign_member, peer);
     }
     refusals_record_failed_dial(n, peer, code, why, signs.is_mute);
     change_server_unreachable(n, peer, code, why, signs);

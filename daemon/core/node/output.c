@@ -14,7 +14,7 @@ static struct node_send *sends_add(struct node_sends *s)
 /* Returns true if the acknowledgement `msg` makes the waiting message `old` redundant. A newer
  * acknowledgement includes older ones of the same term, so while a disk hangs only one message per
  * leader waits, and not one per heartbeat. */
-static bool replaces(const struct node_send *old, raft_id to, const struct peer_msg *msg)
+static bool supersedes(const struct node_send *old, raft_id to, const struct peer_msg *msg)
 {
     const struct raft_msg *was = &old->msg.raft;
     const struct raft_msg *is = &msg->raft;
@@ -26,10 +26,10 @@ static bool replaces(const struct node_send *old, raft_id to, const struct peer_
 
 /* Holds a message back until its batch is durable. Messages above the limit are dropped, because
  * all messages that wait for the disk are repeated anyway. */
-static void park(struct node_sends *s, raft_id to, const struct peer_msg *msg)
+static void hold_for_batch(struct node_sends *s, raft_id to, const struct peer_msg *msg)
 {
     for (uint32_t i = s->count; i > 0 && s->count - i < 8; i--) {
-        if (replaces(&s->items[i - 1], to, msg)) {
+        if (supersedes(&s->items[i - 1], to, msg)) {
             s->items[i - 1].msg = *msg;
             return;
         }
@@ -60,11 +60,11 @@ void output_message(struct node *n, struct raft_out *o)
 
     if (!o->after_save) {
         *output_send(n, o->msg.to) = msg;
-    } else if (raft_save_promises(n->raft)) {
-        park(&n->output.gathering, o->msg.to, &msg);
+    } else if (raft_save_blocks_messages(n->raft)) {
+        hold_for_batch(&n->output.for_next_batch, o->msg.to, &msg);
     } else {
         rd_assert(n->saving.under_way);
-        park(&n->output.parked, o->msg.to, &msg);
+        hold_for_batch(&n->output.for_current_batch, o->msg.to, &msg);
     }
 }
 
@@ -72,26 +72,26 @@ void output_message(struct node *n, struct raft_out *o)
  * entries that they acknowledge may have been replaced before they were written. */
 void output_release(struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
-    for (uint32_t i = 0; i < n->output.parked.count; i++) {
-        struct node_send *s = &n->output.parked.items[i];
+    for (uint32_t i = 0; i < n->output.for_current_batch.count; i++) {
+        struct node_send *s = &n->output.for_current_batch.items[i];
         if (s->msg.type == PEER_RAFT && s->msg.raft.term < view.term) {
             peer_msg_done(&s->msg);
         } else {
             *output_send(n, s->to) = s->msg;
         }
     }
-    n->output.parked.count = 0;
+    n->output.for_current_batch.count = 0;
 }
 
-void output_batch_left(struct node *n)
+void output_batch_started(struct node *n)
 {
-    struct node_sends empty = n->output.parked;
+    struct node_sends empty = n->output.for_current_batch;
 
     rd_assert(empty.count == 0);
-    n->output.parked = n->output.gathering;
-    n->output.gathering = empty;
+    n->output.for_current_batch = n->output.for_next_batch;
+    n->output.for_next_batch = empty;
 }
 
 static void sends_clear(struct node_sends *s)
@@ -113,8 +113,8 @@ void output_free(struct node *n)
     node_out_clear(n);
     mem_free(n->out.sends);
     mem_free(n->out.answers);
-    sends_free(&n->output.parked);
-    sends_free(&n->output.gathering);
+    sends_free(&n->output.for_current_batch);
+    sends_free(&n->output.for_next_batch);
     sends_free(&n->output.to_self);
 }
 
@@ -153,7 +153,7 @@ void node_out_clear(struct node *n)
     for (uint32_t i = 0; i < out->answers_count; i++) {
         mem_free(out->answers[i].change);
         mem_free(out->answers[i].leases);
-        answer_free(out->answers[i].found);
+        answer_free(out->answers[i].results);
     }
     out->sends_count = 0;
     out->answers_count = 0;

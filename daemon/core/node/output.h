@@ -11,8 +11,8 @@ struct node_sends {
 };
 
 struct output {
-    struct node_sends parked;    /* messages that wait for the batch that is being written */
-    struct node_sends gathering; /* messages that wait for the next batch */
+    struct node_sends for_current_batch;    /* messages that wait for the batch that is being written */
+    struct node_sends for_next_batch; /* messages that wait for the next batch */
     struct node_sends to_self;   /* node.c delivers and clears them within the turn */
 };
 
@@ -25,7 +25,7 @@ struct peer_msg *output_send(struct node *n, raft_id to);
 void output_message(struct node *n, struct raft_out *o);
 /* Records that the next batch is now being written, so the messages that gathered wait for this
  * batch. */
-void output_batch_left(struct node *n);
+void output_batch_started(struct node *n);
 /* Sends the messages that waited for the batch that has just become durable. */
 void output_release(struct node *n);
 

@@ -4,7 +4,7 @@
 void node_messages_lost(struct node *n, raft_id peer)
 {
     writes_lost(n, peer);
-    report_lost(n, peer);
+    report_on_link_lost(n, peer);
     keepalives_lost(n, peer);
     change_client_lost(n, peer);
     snapshot_send_lost(n, peer);

@@ -41,7 +41,7 @@ static void unknown_member_targets(const struct node *n, struct targets *t)
 {
     for (uint32_t i = 0; i < n->known.count; i++) {
         const struct peer_hello *hello = &n->known.items[i].hello;
-        if (known_names_us(n, hello) && known_is_member(n, hello) && !admission_removal(n, hello)) {
+        if (known_lists_us(n, hello) && known_is_member(n, hello) && !admission_removal(n, hello)) {
             add_target(n, t, hello->id, hello->address);
         }
     }
@@ -62,10 +62,10 @@ static void member_targets(const struct node *n, struct targets *t)
     for (uint32_t i = 0; change_server_candidate(n, i, &id, &address); i++) {
         struct node_target *target = add_target(n, t, id, address);
         if (target) {
-            target->now = true;
+            target->is_urgent = true;
         }
     }
-    for (uint32_t i = 0; raft_leaving(n->raft, i, &id, &address); i++) {
+    for (uint32_t i = 0; raft_removed_peer_at(n->raft, i, &id, &address); i++) {
         (void)add_target(n, t, id, address_to_dial(n, id, address));
     }
     unknown_member_targets(n, t);
@@ -81,7 +81,7 @@ static void founding_targets(const struct node *n, struct targets *t)
     }
     for (uint32_t i = 0; i < n->known.count && t->count < RAFT_MEMBERS_MAX; i++) {
         const struct peer_hello *hello = &n->known.items[i].hello;
-        if (known_names_us(n, hello)) {
+        if (known_lists_us(n, hello)) {
             add_target(n, t, hello->id, hello->address);
         }
     }
@@ -125,7 +125,7 @@ static uint64_t targets_fingerprint(const struct node *n)
     return hash64_mix(hash64_mix(hash, n->known.edits), n->addresses.edits);
 }
 
-static void review_links(struct node *n)
+static void drop_unwanted_links(struct node *n)
 {
     struct node_target targets[NODE_TARGETS_MAX] = {0};
     uint32_t count = node_targets(n, targets);
@@ -133,11 +133,11 @@ static void review_links(struct node *n)
     for (uint32_t i = 0; i < n->known.count; i++) {
         struct node_peer *peer = &n->known.items[i];
         const struct node_target *target = target_find(targets, count, peer->hello.id);
-        peer->up = peer->up && target && strcmp(target->address, peer->linked) == 0;
+        peer->up = peer->up && target && strcmp(target->address, peer->link_address) == 0;
     }
 }
 
-bool targets_review(struct node *n)
+bool targets_update(struct node *n)
 {
     uint64_t hash = targets_fingerprint(n);
 
@@ -145,7 +145,7 @@ bool targets_review(struct node *n)
         return false;
     }
     n->targets_fingerprint = hash;
-    review_links(n);
+    drop_unwanted_links(n);
     return true;
 }
 

@@ -8,7 +8,7 @@ struct node;
 
 /* Returns true if the list of link targets may have changed. Links that are no longer in the list
  * then count as down. */
-bool targets_review(struct node *n);
+bool targets_update(struct node *n);
 /* Returns true if the node `id` is a link target at this address. */
 bool targets_include(const struct node *n, raft_id id, const char *address);
 

@@ -23,7 +23,7 @@ raft_id node_id(const struct node *n)
 
 bool node_was_handed_over(const struct node *n)
 {
-    return n->offer.term && n->offer.term + 1 == view_of(n).term;
+    return n->offer.term && n->offer.term + 1 == core_view(n).term;
 }
 
 uint64_t node_quota(const struct node *n)
@@ -70,14 +70,14 @@ static enum node_state_name state_name(const struct node *n, const struct raft_v
 }
 
 /* Returns when this node last knew a leader, including itself, or 0 if it never did. */
-static mono_ms led_last(const struct node *n, const struct raft_view *view)
+static mono_ms last_leader_time(const struct node *n, const struct raft_view *view)
 {
     return mono_later(view->leader_contact, n->led_at);
 }
 
 /* Returns true if a quorum has been missing for longer than an election takes, so that it may be
  * lost for good. */
-static bool misses_quorum(const struct node *n, mono_ms last, mono_ms now)
+static bool quorum_is_long_missing(const struct node *n, mono_ms last, mono_ms now)
 {
     mono_ms since = mono_later(last, n->started);
     mono_ms timeout = 3 * (mono_ms)n->config.raft.election_timeout_ms;
@@ -89,7 +89,7 @@ static bool misses_quorum(const struct node *n, mono_ms last, mono_ms now)
 static void silence_reason(const struct node *n, const struct raft_view *view, mono_ms now,
                            char *text, size_t size)
 {
-    mono_ms last = led_last(n, view);
+    mono_ms last = last_leader_time(n, view);
     char slow[SLOWNESS_TEXT_SIZE];
 
     if (self_is_removed_in(n, raft_membership(n->raft))) { /* for example after a restart */
@@ -108,7 +108,7 @@ static void silence_reason(const struct node *n, const struct raft_view *view, m
     if (slowness_of_votes(n, now, slow, sizeof slow)) {
         size_t used = strlen(text);
         (void)snprintf(text + used, size - used, "; votes are slow: %s", slow);
-    } else if (misses_quorum(n, last, now)) {
+    } else if (quorum_is_long_missing(n, last, now)) {
         size_t used = strlen(text);
         (void)snprintf(
             text + used, size - used, "; %s",
@@ -263,7 +263,7 @@ static bool disk_is_reason(const struct node *n, const struct raft_view *view,
 void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
 {
     const struct raft_member *self = self_member(n);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     enum node_state_name state = state_name(n, &view);
     *out = (struct node_public){
@@ -276,7 +276,7 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
         .term = view.term,
         .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_to_issue(n->raft, now)),
         .contact_ms = view.state == RAFT_LEADER ? 0
-                      : led_last(n, &view)      ? now - led_last(n, &view)
+                      : last_leader_time(n, &view)      ? now - last_leader_time(n, &view)
                                                 : UINT64_MAX,
     };
     out->lease_remaining_ms *= !applications_withhold_claims(n);
@@ -303,7 +303,7 @@ void node_public_for_holder(const struct node *n, mono_ms now, struct node_publi
  * next. */
 static bool is_formation(const struct node *n, const struct raft_view *view)
 {
-    if (n->found.last > 0 || view->last < 2 || raft_membership(n->raft)->index != 1 ||
+    if (n->view_at_start.last > 0 || view->last < 2 || raft_membership(n->raft)->index != 1 ||
         !self_member(n)) {
         return false;
     }
@@ -315,35 +315,35 @@ static bool is_formation(const struct node *n, const struct raft_view *view)
  * was just elected is exempt, because the others have had no time to answer it. */
 static bool lacks_quorum(const struct node *n, const struct raft_view *view)
 {
-    return !n->seen.leader && n->seen.role &&
+    return !n->last_public.leader && n->last_public.role &&
            (view->state != RAFT_LEADER || view->leader_committed) &&
            node_voters_reachable(n, n->now) < membership_quorum(raft_membership(n->raft));
 }
 
-void node_witness(const struct node *n, struct leader_history *c)
+void node_update_leader_history(const struct node *n, struct leader_history *c)
 {
-    raft_id subject = leader_history_subject(c, n->now, n->seen.leader);
+    raft_id subject = leader_history_subject(c, n->now, n->last_public.leader);
     const struct node_peer *peer = known_find(n, subject);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     const struct leader_history_facts facts = {
         .now = n->now,
         .wall_ms = n->wall_ms,
         .timeout_ms = n->config.raft.election_timeout_ms,
         .self = n->config.raft.id,
-        .leader = n->seen.leader,
+        .leader = n->last_public.leader,
         .term = view.term,
         .heard = view.leader_contact,
         .offer = n->offer,
         .late_ms = n->late_ms,
         .is_stopping = n->handover.retiring,
-        .is_removed = n->seen.state == NODE_REMOVED,
-        .has_voted = view.vote && view.term > n->found.term,
+        .is_removed = n->last_public.state == NODE_REMOVED,
+        .has_voted = view.vote && view.term > n->view_at_start.term,
         .is_formation = !subject && is_formation(n, &view),
-        .has_expired = view.state == RAFT_LEADER && !n->seen.leader,
+        .has_expired = view.state == RAFT_LEADER && !n->last_public.leader,
         .lacks_quorum = lacks_quorum(n, &view),
         .is_linked =
-            subject == n->config.raft.id || (peer && peer->up && peer->lost < view.leader_contact),
+            subject == n->config.raft.id || (peer && peer->up && peer->link_lost_at < view.leader_contact),
         .is_gone = subject == view.gone,
         .disk = contact_disk(n, subject),
     };

@@ -67,7 +67,7 @@ enum raft_ability ability_of(const struct raft *r, raft_id id)
 void raft_tally_add(struct raft_tally *t, enum raft_ability ability)
 {
     t->reachable += ability != RAFT_SILENT;
-    t->able += raft_can_write(ability);
+    t->writable += raft_can_write(ability);
     t->healthy += ability == RAFT_HEALTHY;
 }
 
@@ -87,7 +87,7 @@ struct raft_tally ability_tally(const struct raft *r, const struct raft_membersh
 
 /* Returns -RD_EWOULD_LOSE_QUORUM, with a reason that names the voter in the worst condition. Voters
  * whose ability is worse than `worst` are skipped. `count` is the number of usable voters. */
-static int refuse(const struct raft *r, const struct raft_membership *m, enum raft_ability worst,
+static int refuse_naming_worst_voter(const struct raft *r, const struct raft_membership *m, enum raft_ability worst,
                   uint32_t count, struct raft_reason *why)
 {
     static const char *const texts[RAFT_SILENT] = {
@@ -119,8 +119,8 @@ int ability_check(const struct raft *r, const struct raft_membership *m, struct 
     struct raft_tally tally = ability_tally(r, m);
     uint32_t need = membership_quorum(m);
 
-    return tally.reachable >= need && tally.able < need
-               ? refuse(r, m, RAFT_STALLED, tally.able, why)
+    return tally.reachable >= need && tally.writable < need
+               ? refuse_naming_worst_voter(r, m, RAFT_STALLED, tally.writable, why)
                : 0;
 }
 
@@ -137,6 +137,6 @@ int ability_check_low(const struct raft *r, const struct raft_membership *next,
                       struct raft_reason *why)
 {
     return healthy_voters_missing(r, next) > healthy_voters_missing(r, raft_in_force(r))
-               ? refuse(r, next, RAFT_LOW, ability_tally(r, next).healthy, why)
+               ? refuse_naming_worst_voter(r, next, RAFT_LOW, ability_tally(r, next).healthy, why)
                : 0;
 }

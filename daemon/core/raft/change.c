@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "core/raft/internal.h"
 
-int change_gate(const struct raft *r, struct raft_reason *why)
+int change_check_allowed(const struct raft *r, struct raft_reason *why)
 {
     const struct raft_membership *m = raft_in_force(r);
 
@@ -41,9 +41,9 @@ static bool has_caught_up(const struct raft *r, const struct progress *p)
 /* Returns true if the member's current catch-up round can still end in time. In that case it is too
  * early to call the member slow, for example just after it was added, after a snapshot or in a new
  * term. */
-static bool round_is_open(const struct raft *r, const struct progress *p)
+static bool catch_up_round_is_open(const struct raft *r, const struct progress *p)
 {
-    bool is_down = p->contact && !progress_answers(p);
+    bool is_down = p->contact && !progress_is_responsive(p);
 
     return !is_down && r->now < p->round_began + timing_replication_wait(r);
 }
@@ -57,7 +57,7 @@ static int check_caught_up(const struct raft *r, const struct raft_change *c,
         return 0;
     }
     bool has_all = p && p->match == r->log.last;
-    if (p && round_is_open(r, p)) {
+    if (p && catch_up_round_is_open(r, p)) {
         return raft_refuse(why, -RD_ENOT_READY,
                            has_all ? "@ has all # entries, but its last answer was late: try "
                                      "again"
@@ -78,7 +78,7 @@ static int check_caught_up(const struct raft *r, const struct raft_change *c,
  * allows. As voters, two such members could elect another leader meanwhile (trap 53). */
 static int check_claims(const struct raft *r, const struct raft_change *c, struct raft_reason *why)
 {
-    uint32_t live = claims_live(r), lease = lease_ms(r);
+    uint32_t live = claims_live_ms(r), lease = lease_ms(r);
 
     if (c->kind != RAFT_CHANGE_PROMOTE || live <= lease) {
         return 0;
@@ -100,11 +100,11 @@ static int check_answers(const struct raft *r, const struct raft_change *c, stru
         progress_heard_within(p, r->config.election_timeout_ms, r->now)) {
         return 0;
     }
-    if (p->contact == 0 && round_is_open(r, p)) {
+    if (p->contact == 0 && catch_up_round_is_open(r, p)) {
         return raft_refuse(why, -RD_ENOT_READY, "@ has not been heard yet in term #", c->id,
                            r->term, 0);
     }
-    if (p->contact && !progress_answers(p)) {
+    if (p->contact && !progress_is_responsive(p)) {
         return raft_refuse(why, -RD_EUNREACHABLE,
                            "the link to @ is down, it was last heard # ms ago", c->id,
                            r->now - p->contact, 0);
@@ -162,36 +162,36 @@ static int check_silent(const struct raft *r, const struct raft_change *c,
         live, membership_voters(next), need);
 }
 
-void raft_set_absent(struct raft *r, raft_id id)
+void raft_set_in_maintenance(struct raft *r, raft_id id)
 {
-    r->absent = id;
+    r->in_maintenance = id;
 }
 
 /* Returns the voter in maintenance if this change has to count it as down, or else 0. Such a voter
  * may still answer but can stop at any time, so the new voters must manage without it. If the
  * present voters cannot, adding another voter does no harm. */
-static raft_id counts_as_down(const struct raft *r, const struct raft_change *c,
+static raft_id voter_counted_as_down(const struct raft *r, const struct raft_change *c,
                               const struct raft_membership *next)
 {
     const struct raft_membership *now = raft_in_force(r);
 
-    if (!membership_is_voter(next, r->absent) || c->force ||
+    if (!membership_is_voter(next, r->in_maintenance) || c->force ||
         membership_voters(next) == membership_voters(now)) {
         return 0;
     }
-    const bool adds_another = c->kind == RAFT_CHANGE_PROMOTE && c->id != r->absent;
-    return adds_another && !reach_elects_without(r, MESH_LASTING, now, r->absent) ? 0 : r->absent;
+    const bool adds_another = c->kind == RAFT_CHANGE_PROMOTE && c->id != r->in_maintenance;
+    return adds_another && !reach_elects_without(r, MESH_LASTING, now, r->in_maintenance) ? 0 : r->in_maintenance;
 }
 
-static int check_absent(const struct raft *r, const struct raft_change *c,
+static int check_maintenance(const struct raft *r, const struct raft_change *c,
                         const struct raft_membership *next, struct raft_reason *why)
 {
-    const raft_id absent = counts_as_down(r, c, next);
+    const raft_id absent = voter_counted_as_down(r, c, next);
 
     if (!absent || reach_elects_without(r, MESH_NOW, next, absent)) {
         return 0;
     }
-    const uint32_t others = ability_tally(r, next).able - raft_can_write(ability_of(r, absent));
+    const uint32_t others = ability_tally(r, next).writable - raft_can_write(ability_of(r, absent));
     if (others < membership_quorum(next)) {
         return raft_refuse(why, -RD_EWOULD_LOSE_QUORUM,
                            "@ is in maintenance, so only # of the # voters that a write needs "
@@ -231,7 +231,7 @@ static int check_quorum(const struct raft *r, const struct raft_change *c,
 static int check_trial(const struct raft *r, const struct raft_change *c,
                        const struct raft_membership *next, struct raft_reason *why)
 {
-    const raft_id absent = counts_as_down(r, c, next);
+    const raft_id absent = voter_counted_as_down(r, c, next);
     uint32_t stored = 0, need = membership_quorum(next);
 
     for (uint32_t i = 0; i < next->members_count; i++) {
@@ -251,7 +251,7 @@ static int check_trial(const struct raft *r, const struct raft_change *c,
 }
 
 /* Refuses to remove or demote the leader itself, because its successor has to do that (trap 10). */
-static int check_self(const struct raft *r, const struct raft_change *c, struct raft_reason *why)
+static int check_not_leader(const struct raft *r, const struct raft_change *c, struct raft_reason *why)
 {
     if (c->id != r->config.id || c->kind == RAFT_CHANGE_ADDRESS) {
         return 0;
@@ -268,19 +268,19 @@ static void append_membership(struct raft *r, const struct raft_membership *next
     blob_unref(data);
 }
 
-static int change(struct raft *r, const struct raft_change *c, struct raft_reason *why)
+static int try_change(struct raft *r, const struct raft_change *c, struct raft_reason *why)
 {
     struct raft_membership *next = mem_dup(raft_in_force(r), sizeof *next);
-    int code = membership_refuses(next, c, why);
+    int code = membership_check_change(next, c, why);
 
     if (code == 0) {
         membership_apply(next, c, r->log.last + 1);
         code = check_caught_up(r, c, why);
         code = code ? code : check_answers(r, c, why);
         code = code ? code : check_successor(r, c, why);
-        code = code ? code : check_absent(r, c, next, why);
+        code = code ? code : check_maintenance(r, c, next, why);
         code = code ? code : check_quorum(r, c, next, why);
-        code = code ? code : check_self(r, c, why);
+        code = code ? code : check_not_leader(r, c, why);
         code = code ? code : check_claims(r, c, why);
         code = code ? code : check_trial(r, c, next, why);
     }
@@ -295,10 +295,10 @@ static int change(struct raft *r, const struct raft_change *c, struct raft_reaso
 void change_request(struct raft *r, const struct raft_change *c)
 {
     struct raft_reason why = {0};
-    int code = change_gate(r, &why);
+    int code = change_check_allowed(r, &why);
 
     r->fx->lacks_trial = false;
-    code = code ? code : change(r, c, &why);
+    code = code ? code : try_change(r, c, &why);
     effects_refuse(r, code, &why);
 }
 
@@ -312,9 +312,9 @@ void change_auto_promote(struct raft *r)
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct raft_member *member = &m->members[i];
         if (member->auto_promote && has_caught_up(r, peers_find(r, member->id)) &&
-            change_gate(r, &why) == 0) {
+            change_check_allowed(r, &why) == 0) {
             const struct raft_change promote = {.kind = RAFT_CHANGE_PROMOTE, .id = member->id};
-            if (change(r, &promote, &why) == 0) {
+            if (try_change(r, &promote, &why) == 0) {
                 return; /* one change at a time; `m` is no longer valid */
             }
         }

@@ -10,7 +10,7 @@
 
 uint32_t raft_claim_remaining(const struct raft *r, mono_ms now)
 {
-    bool may_claim = r->commit >= r->term_start && now >= claims_after(r);
+    bool may_claim = r->commit >= r->term_start && now >= claims_allowed_from(r);
 
     return may_claim ? raft_lease_remaining(r, now) : 0;
 }
@@ -30,7 +30,7 @@ void raft_claim_issued(struct raft *r, mono_ms until)
 
 void raft_claim_held(struct raft *r, mono_ms until)
 {
-    r->claim_held = mono_later(r->claim_held, until);
+    r->claim_held_until = mono_later(r->claim_held_until, until);
 }
 
 /* ---- The node that hands over ---- */
@@ -42,19 +42,19 @@ void raft_claim_held(struct raft *r, mono_ms until)
  * added. */
 static uint32_t claims_left(const struct raft *r)
 {
-    mono_ms youngest = mono_later(r->claim_issued_until, r->claim_held);
+    mono_ms youngest = mono_later(r->claim_issued_until, r->claim_held_until);
     mono_ms ours = (left_until(r, youngest) * 10 + 7) / 8;
-    mono_ms handed = left_until(r, claims_after(r));
+    mono_ms handed = left_until(r, claims_allowed_from(r));
     mono_ms longest = max_u64(ours, handed);
 
     return longest ? (uint32_t)mono_after(0, longest) : 0;
 }
 
-uint32_t claims_live(const struct raft *r)
+uint32_t claims_live_ms(const struct raft *r)
 {
-    mono_ms ours = mono_later(r->claim_issued_until, r->claim_held);
+    mono_ms ours = mono_later(r->claim_issued_until, r->claim_held_until);
 
-    return (uint32_t)left_until(r, mono_later(ours, claims_after(r)));
+    return (uint32_t)left_until(r, mono_later(ours, claims_allowed_from(r)));
 }
 
 void claims_hand_over(struct raft *r, struct raft_msg *m)
@@ -71,9 +71,9 @@ void claims_hand_over(struct raft *r, struct raft_msg *m)
 void claims_released(struct raft *r)
 {
     struct claims_handed *given = &r->claims_given;
-    bool were_held = r->claim_held > 0;
+    bool were_held = r->claim_held_until > 0;
 
-    r->claim_held = 0;
+    r->claim_held_until = 0;
     uint32_t left = claims_left(r);
     if (!were_held || r->now + left >= given->until) {
         return; /* the message would not shorten the receiver's wait */
@@ -88,12 +88,12 @@ void claims_released(struct raft *r)
 
 /* ---- Its successor ---- */
 
-mono_ms claims_after(const struct raft *r)
+mono_ms claims_allowed_from(const struct raft *r)
 {
     return mono_later(r->claims_received.until, r->claims_before);
 }
 
-static bool is_received(const struct raft *r, const struct raft_msg *m)
+static bool matches_received_claims(const struct raft *r, const struct raft_msg *m)
 {
     const struct claims_handed *last = &r->claims_received;
 
@@ -102,10 +102,10 @@ static bool is_received(const struct raft *r, const struct raft_msg *m)
 
 void claims_receive(struct raft *r, const struct raft_msg *m)
 {
-    if (is_received(r, m)) {
+    if (matches_received_claims(r, m)) {
         return; /* received twice: the first one counts */
     }
-    r->claims_before = claims_after(r);
+    r->claims_before = claims_allowed_from(r);
     r->claims_received = (struct claims_handed){
         .peer = m->from, .term = m->term, .seq = m->seq, .until = r->now + m->hold_ms};
 }
@@ -124,7 +124,7 @@ void claims_on_left(struct raft *r, const struct raft_msg *m)
 {
     mono_ms until = r->now + m->hold_ms;
 
-    if (is_received(r, m) && until < r->claims_received.until) {
+    if (matches_received_claims(r, m) && until < r->claims_received.until) {
         r->claims_received.until = until;
     }
 }

@@ -93,7 +93,7 @@ void compaction_save_take(struct raft *r, struct raft_save *save)
 
 /* Empties the log and makes it begin after `p`. Returns 0, or -RD_ECORRUPT if the membership of `p`
  * cannot be decoded. */
-static int begin_at(struct raft *r, const struct raft_point *p)
+static int reset_log_to_point(struct raft *r, const struct raft_point *p)
 {
     struct raft_membership *m = mem_zalloc(sizeof *m);
     const struct blob *data = p->membership;
@@ -106,7 +106,7 @@ static int begin_at(struct raft *r, const struct raft_point *p)
         r->memberships_count = 0;
         raft_membership_push(r, m);
         r->saved = p->index;
-        r->untaken = p->index + 1;
+        r->first_unsaved = p->index + 1;
     }
     mem_free(m);
     return code ? -RD_ECORRUPT : 0;
@@ -115,7 +115,7 @@ static int begin_at(struct raft *r, const struct raft_point *p)
 int raft_restore_base(struct raft *r, const struct raft_point *base)
 {
     rd_assert(r->log.last == 0 && base->index > 0);
-    return begin_at(r, base);
+    return reset_log_to_point(r, base);
 }
 
 int raft_restore_applied(struct raft *r, const struct raft_point *at, bool installed)
@@ -127,7 +127,7 @@ int raft_restore_applied(struct raft *r, const struct raft_point *at, bool insta
     } else if (installed && at->term <= r->term && at->index > r->log.base.index) {
         /* The process ended after it had stored the snapshot, and before the log was changed to
          * match (trap 42). */
-        code = begin_at(r, at);
+        code = reset_log_to_point(r, at);
         r->base_reset = code == 0;
     } else {
         code = -RD_ECORRUPT;
@@ -153,7 +153,7 @@ int compaction_install(struct raft *r, const struct raft_point *p)
     if (r->state == RAFT_LEADER) { /* a leader always has everything that was committed */
         return -RD_ECORRUPT;
     }
-    int code = begin_at(r, p);
+    int code = reset_log_to_point(r, p);
     if (code == 0) {
         r->base_reset = true;
         r->commit = p->index;

@@ -51,7 +51,7 @@ static void change_push(struct raft *r, raft_index index)
     r->changes[r->changes_count++] = index;
 }
 
-static int take_membership(struct raft *r, const struct raft_entry *entry)
+static int record_membership_entry(struct raft *r, const struct raft_entry *entry)
 {
     struct raft_membership *m = mem_zalloc(sizeof *m);
     const struct blob *data = entry->data;
@@ -68,7 +68,7 @@ static int take_membership(struct raft *r, const struct raft_entry *entry)
 int raft_log_append(struct raft *r, const struct raft_entry *entry)
 {
     if (entry->type == RAFT_ENTRY_MEMBERSHIP) {
-        int rc = take_membership(r, entry);
+        int rc = record_membership_entry(r, entry);
         if (rc) {
             return rc;
         }
@@ -88,7 +88,7 @@ void raft_log_truncate(struct raft *r, raft_index from)
         r->changes_count--;
     }
     rlog_truncate(&r->log, from);
-    r->untaken = min_u64(r->untaken, from);
+    r->first_unsaved = min_u64(r->first_unsaved, from);
     r->saved = min_u64(r->saved, from - 1);
 }
 

@@ -20,7 +20,7 @@ void follower_refuse_append(struct raft *r, const struct raft_msg *m)
 
     reply->reject = true;
     reply->index = m->index;
-    reply->hint = rlog_agree(&r->log, m->index, m->log_term);
+    reply->hint = rlog_last_possible_match(&r->log, m->index, m->log_term);
     reply->hint = max_u64(reply->hint, r->log.base.index);
     reply->log_term = rlog_term(&r->log, reply->hint);
     effects_send(r, !save_hard_is_durable(r));
@@ -28,7 +28,7 @@ void follower_refuse_append(struct raft *r, const struct raft_msg *m)
 
 /* Appends the entries of `m`, after truncating any that conflict with them. Returns false if the
  * logs have diverged in a way that Raft rules out, or if a membership entry cannot be decoded. */
-static bool take_entries(struct raft *r, const struct raft_msg *m)
+static bool append_entries(struct raft *r, const struct raft_msg *m)
 {
     const struct raft_point *base = &r->log.base;
     uint64_t chain = m->chain;
@@ -72,7 +72,7 @@ static bool entries_are_valid(const struct raft_msg *m)
     return true;
 }
 
-bool follower_hears(struct raft *r, const struct raft_msg *m)
+bool follower_accept_leader(struct raft *r, const struct raft_msg *m)
 {
     if (r->state == RAFT_LEADER) { /* two leaders in one term */
         r->fx->diverged = true;
@@ -86,13 +86,13 @@ bool follower_hears(struct raft *r, const struct raft_msg *m)
     r->vote_until = 0;
     r->pre_votes = 0;
     r->removed = false; /* a leader has contacted this node, so it takes part again (trap 9) */
-    loyalty_await_turn(r);
+    loyalty_set_staggered_timer(r);
     return true;
 }
 
 void follower_on_append(struct raft *r, const struct raft_msg *m)
 {
-    if (!entries_are_valid(m) || !follower_hears(r, m)) {
+    if (!entries_are_valid(m) || !follower_accept_leader(r, m)) {
         return;
     }
     /* Trimmed entries were committed, so the log of every leader agrees with them. */
@@ -101,7 +101,7 @@ void follower_on_append(struct raft *r, const struct raft_msg *m)
         follower_refuse_append(r, m);
         return;
     }
-    if ((!forgotten && rlog_chain(&r->log, m->index) != m->chain) || !take_entries(r, m)) {
+    if ((!forgotten && rlog_chain(&r->log, m->index) != m->chain) || !append_entries(r, m)) {
         r->fx->diverged = true; /* nothing is acknowledged; the caller stops */
         return;
     }

@@ -25,7 +25,7 @@ void leader_flush(struct raft *r)
     change_auto_promote(r);
     peers_drop_removed(r);
     if (r->now >= r->heartbeat_deadline) {
-        replication_beat(r);
+        replication_heartbeat(r);
     } else if (r->now >= read_round_due(r)) {
         r->round_after = r->now + loyalty_short_ms(r->lease_base_ms) / ROUNDS_PER_R;
         replication_round(r);
@@ -43,7 +43,7 @@ void leader_flush(struct raft *r)
 
 /* Returns the time from which the follower's silence counts: its last answer or, before the first
  * one, the earliest time at which an answer could have come. */
-static mono_ms heard_since(const struct raft *r, const struct progress *p)
+static mono_ms silence_start(const struct raft *r, const struct progress *p)
 {
     return p->contact > r->leader_since ? p->contact : r->leader_since + r->timing.reply_ms;
 }
@@ -55,7 +55,7 @@ static uint64_t value_contact(const struct raft *r, raft_id voter, mono_ms now)
     if (voter == r->config.id) {
         return now;
     }
-    return p ? heard_since(r, p) : 0;
+    return p ? silence_start(r, p) : 0;
 }
 
 static mono_ms quorum_deadline(const struct raft *r)
@@ -66,13 +66,13 @@ static mono_ms quorum_deadline(const struct raft *r)
 /* Hands over or steps down because a majority answers but does not store entries, as when its disks
  * hang or large messages are lost. Another leader may be able to commit without these nodes, so the
  * other voters stand first. */
-static void give_way(struct raft *r)
+static void resign_after_stall(struct raft *r)
 {
     static const char why[] = "nothing was committed for # ms, though a majority answers";
     mono_ms waited = r->now - r->commit_moved;
 
-    if (r->transfer.phase == TRANSFER_NONE && !transfer_give_way(r, why, waited)) {
-        transfer_stand_back(r, why);
+    if (r->transfer.phase == TRANSFER_NONE && !transfer_start_urgent(r, why, waited)) {
+        transfer_step_down(r, why);
     }
 }
 
@@ -97,10 +97,10 @@ void leader_tick(struct raft *r)
         return;
     }
     if (r->now >= r->heartbeat_deadline) {
-        replication_beat(r);
+        replication_heartbeat(r);
     }
     transfer_tick(r);
     if (r->state == RAFT_LEADER && stall_timed_out(r)) {
-        give_way(r);
+        resign_after_stall(r);
     }
 }

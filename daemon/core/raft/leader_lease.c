@@ -22,7 +22,7 @@ void raft_set_lease_base(struct raft *r, uint32_t election_timeout_ms)
 
 /* Returns the length of a lease for the election timeout T. A voter's clock may run 11/9 as fast as
  * ours, and is rounded down. 0.8 T allows for both, unless T is below 45 ms. */
-static mono_ms lease_by(uint32_t timeout_ms)
+static mono_ms lease_length(uint32_t timeout_ms)
 {
     mono_ms refused = mono_left(0, timeout_ms);
 
@@ -31,7 +31,7 @@ static mono_ms lease_by(uint32_t timeout_ms)
 
 uint32_t lease_ms(const struct raft *r)
 {
-    return (uint32_t)lease_by(r->lease_base_ms);
+    return (uint32_t)lease_length(r->lease_base_ms);
 }
 
 /* Returns 0.8 R. No allowance for rounding is needed, because the voter adds 1 ms to R. */
@@ -40,7 +40,7 @@ uint32_t lease_read_ms(const struct raft *r)
     return loyalty_short_ms(r->lease_base_ms) * 8 / 10;
 }
 
-static mono_ms end_after(const struct raft *r, mono_ms length, mono_ms now)
+static mono_ms lease_end_for_length(const struct raft *r, mono_ms length, mono_ms now)
 {
     mono_ms stamp = r->state == RAFT_LEADER ? quorum_reached(r, value_stamp, now) : 0;
 
@@ -49,29 +49,29 @@ static mono_ms end_after(const struct raft *r, mono_ms length, mono_ms now)
 
 mono_ms lease_end(const struct raft *r, uint32_t timeout_ms, mono_ms now)
 {
-    return end_after(r, lease_by(timeout_ms), now);
+    return lease_end_for_length(r, lease_length(timeout_ms), now);
 }
 
-static uint32_t remaining(const struct raft *r, mono_ms length, mono_ms now)
+static uint32_t lease_time_left(const struct raft *r, mono_ms length, mono_ms now)
 {
     /* After TimeoutNow the target may be elected in spite of the lease. A leader with a hung
      * disk is about to hand over. */
     if (r->transfer.phase == TRANSFER_SENT || r->disk_stalled) {
         return 0;
     }
-    mono_ms end = end_after(r, length, now);
+    mono_ms end = lease_end_for_length(r, length, now);
 
     return end > now ? (uint32_t)(end - now) : 0;
 }
 
 uint32_t raft_lease_remaining(const struct raft *r, mono_ms now)
 {
-    return remaining(r, lease_ms(r), now);
+    return lease_time_left(r, lease_ms(r), now);
 }
 
 uint32_t raft_read_lease_remaining(const struct raft *r, mono_ms now)
 {
-    return remaining(r, lease_read_ms(r), now);
+    return lease_time_left(r, lease_read_ms(r), now);
 }
 
 void raft_renew_lease(struct raft *r)

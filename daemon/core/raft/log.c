@@ -242,7 +242,7 @@ uint32_t rlog_read(const struct rlog *l, raft_index first, uint32_t count_max, u
     return count;
 }
 
-raft_index rlog_agree(const struct rlog *l, raft_index index, raft_term term)
+raft_index rlog_last_possible_match(const struct rlog *l, raft_index index, raft_term term)
 {
     raft_index i = min_u64(index, l->last);
 

@@ -77,7 +77,7 @@ void membership_insert(struct raft_membership *m, const struct raft_member *memb
 
 /* ---- Changes ---- */
 
-static int refuses_add(const struct raft_membership *m, const struct raft_change *c,
+static int check_add(const struct raft_membership *m, const struct raft_change *c,
                        struct raft_reason *why)
 {
     if (membership_find(m, c->id)) {
@@ -98,7 +98,7 @@ static int refuses_add(const struct raft_membership *m, const struct raft_change
     return 0;
 }
 
-static int refuses_promote(const struct raft_membership *m, const struct raft_change *c,
+static int check_promote(const struct raft_membership *m, const struct raft_change *c,
                            struct raft_reason *why)
 {
     if (membership_is_voter(m, c->id)) {
@@ -118,7 +118,7 @@ static int refuses_promote(const struct raft_membership *m, const struct raft_ch
     return 0;
 }
 
-static int refuses_leaving(const struct raft_membership *m, const struct raft_change *c,
+static int check_not_last_voter(const struct raft_membership *m, const struct raft_change *c,
                            struct raft_reason *why)
 {
     if (membership_is_voter(m, c->id) && membership_voters(m) == 1) {
@@ -130,7 +130,7 @@ static int refuses_leaving(const struct raft_membership *m, const struct raft_ch
     return 0;
 }
 
-static int refuses_demote(const struct raft_membership *m, const struct raft_change *c,
+static int check_demote(const struct raft_membership *m, const struct raft_change *c,
                           struct raft_reason *why)
 {
     const struct raft_member *successor = membership_find(m, c->successor);
@@ -142,10 +142,10 @@ static int refuses_demote(const struct raft_membership *m, const struct raft_cha
                            "@ cannot take the vote of @: only a learner can replace a voter",
                            c->successor, c->id, 0);
     }
-    return refuses_leaving(m, c, why);
+    return check_not_last_voter(m, c, why);
 }
 
-static int refuses_address(const struct raft_membership *m, const struct raft_change *c,
+static int check_address(const struct raft_membership *m, const struct raft_change *c,
                            struct raft_reason *why)
 {
     return strcmp(membership_find(m, c->id)->address, c->address) == 0
@@ -153,7 +153,7 @@ static int refuses_address(const struct raft_membership *m, const struct raft_ch
                : 0;
 }
 
-static int refuses_take_up(const struct raft_membership *m, const struct raft_change *c,
+static int check_accept_invite(const struct raft_membership *m, const struct raft_change *c,
                            struct raft_reason *why)
 {
     return membership_is_invitation(&membership_find(m, c->id)->store)
@@ -193,7 +193,7 @@ static void apply_role(struct raft_membership *m, const struct raft_change *c, r
 /* Binds an invited member to its store, and gives it a new session as if it were added now. So a
  * node whose entry was truncated from the log does not share a session with a node that accepts the
  * invitation later. */
-static void apply_take_up(struct raft_membership *m, const struct raft_change *c, raft_index index)
+static void apply_accept_invite(struct raft_membership *m, const struct raft_change *c, raft_index index)
 {
     member_at(m, c->id)->store = c->store;
     member_at(m, c->id)->session = index;
@@ -214,7 +214,7 @@ static void apply_address(struct raft_membership *m, const struct raft_change *c
     memcpy(member->address, c->address, sizeof member->address);
 }
 
-static void bury(struct raft_membership *m, const struct raft_member *member, raft_index index)
+static void add_tombstone(struct raft_membership *m, const struct raft_member *member, raft_index index)
 {
     if (m->tombstones_count == RAFT_TOMBSTONES_MAX) { /* forget the oldest */
         m->tombstones_count--;
@@ -229,34 +229,34 @@ static void apply_remove(struct raft_membership *m, const struct raft_change *c,
     struct raft_member *member = member_at(m, c->id);
     size_t after = (size_t)(m->members + m->members_count - (member + 1));
 
-    bury(m, member, index);
+    add_tombstone(m, member, index);
     memmove(member, member + 1, after * sizeof *member);
     m->members_count--;
 }
 
 static const struct change_row {
-    bool of_member;
-    int (*refuses)(const struct raft_membership *m, const struct raft_change *c,
+    bool needs_member;
+    int (*check)(const struct raft_membership *m, const struct raft_change *c,
                    struct raft_reason *why);
     void (*apply)(struct raft_membership *m, const struct raft_change *c, raft_index index);
 } change_table[RAFT_CHANGE_COUNT] = {
-    [RAFT_CHANGE_ADD] = {false, refuses_add, apply_add},
-    [RAFT_CHANGE_PROMOTE] = {true, refuses_promote, apply_role},
-    [RAFT_CHANGE_DEMOTE] = {true, refuses_demote, apply_role},
-    [RAFT_CHANGE_REMOVE] = {true, refuses_leaving, apply_remove},
-    [RAFT_CHANGE_ADDRESS] = {true, refuses_address, apply_address},
-    [RAFT_CHANGE_TAKE_UP] = {true, refuses_take_up, apply_take_up},
+    [RAFT_CHANGE_ADD] = {false, check_add, apply_add},
+    [RAFT_CHANGE_PROMOTE] = {true, check_promote, apply_role},
+    [RAFT_CHANGE_DEMOTE] = {true, check_demote, apply_role},
+    [RAFT_CHANGE_REMOVE] = {true, check_not_last_voter, apply_remove},
+    [RAFT_CHANGE_ADDRESS] = {true, check_address, apply_address},
+    [RAFT_CHANGE_ACCEPT_INVITE] = {true, check_accept_invite, apply_accept_invite},
 };
 
-int membership_refuses(const struct raft_membership *m, const struct raft_change *c,
+int membership_check_change(const struct raft_membership *m, const struct raft_change *c,
                        struct raft_reason *why)
 {
     const struct change_row *row = &change_table[c->kind];
 
-    if (row->of_member && !membership_find(m, c->id)) {
+    if (row->needs_member && !membership_find(m, c->id)) {
         return raft_refuse(why, -RD_ENOT_FOUND, "@ is no member", c->id, 0, 0);
     }
-    return row->refuses(m, c, why);
+    return row->check(m, c, why);
 }
 
 void membership_apply(struct raft_membership *m, const struct raft_change *c, raft_index index)

@@ -32,10 +32,10 @@ void membership_insert(struct raft_membership *m, const struct raft_member *memb
 /* Checks whether `c` can be applied to `m`, regardless of the leader's state. Returns 0, or fills
  * in `why` and returns -RD_EALREADY_MEMBER, -RD_ENOT_FOUND, -RD_ELAST_VOTER, -RD_ETOO_LARGE,
  * -RD_ENOT_CAUGHT_UP or -RD_EINVALID. */
-int membership_refuses(const struct raft_membership *m, const struct raft_change *c,
+int membership_check_change(const struct raft_membership *m, const struct raft_change *c,
                        struct raft_reason *why);
 
-/* Applies a change that membership_refuses() allows. `index` is the index of the entry that will
+/* Applies a change that membership_check_change() allows. `index` is the index of the entry that will
  * hold the result. */
 void membership_apply(struct raft_membership *m, const struct raft_change *c, raft_index index);
 

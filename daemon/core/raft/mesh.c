@@ -4,7 +4,7 @@
 
 #define BIT(number) (1U << (number))
 
-static uint32_t place_of(const struct mesh *m, raft_id id)
+static uint32_t index_of(const struct mesh *m, raft_id id)
 {
     uint32_t i = 0;
 
@@ -14,11 +14,11 @@ static uint32_t place_of(const struct mesh *m, raft_id id)
     return i;
 }
 
-bool mesh_lacks(const struct mesh *m, enum mesh_age age, raft_id from, raft_id to)
+bool mesh_lacks_link(const struct mesh *m, enum mesh_age age, raft_id from, raft_id to)
 {
-    const uint32_t at = place_of(m, from);
+    const uint32_t at = index_of(m, from);
 
-    return at < m->count && m->lacks[age][at] & BIT(place_of(m, to));
+    return at < m->count && m->missing_links[age][at] & BIT(index_of(m, to));
 }
 
 /* Returns the bit set of the voters that have links in both directions with `id`. Both are needed,
@@ -29,14 +29,14 @@ static uint32_t neighbours(const struct mesh *m, enum mesh_age age, const struct
     uint32_t found = 0;
 
     for (uint32_t i = 0; i < v->count; i++) {
-        const bool is_cut = mesh_lacks(m, age, id, v->ids[i]) || mesh_lacks(m, age, v->ids[i], id);
+        const bool is_cut = mesh_lacks_link(m, age, id, v->ids[i]) || mesh_lacks_link(m, age, v->ids[i], id);
 
         found |= is_cut ? 0 : BIT(i);
     }
     return found;
 }
 
-static uint32_t size_of(uint32_t set)
+static uint32_t count_bits(uint32_t set)
 {
     uint32_t size = 0;
 
@@ -46,28 +46,28 @@ static uint32_t size_of(uint32_t set)
     return size;
 }
 
-uint32_t mesh_reach(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
+uint32_t mesh_reachable_voters(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
                     raft_id id)
 {
-    return size_of(neighbours(m, age, v, id));
+    return count_bits(neighbours(m, age, v, id));
 }
 
 /* Returns true if the voters in the bit set `left` are certain to be able to elect a leader. It is
  * not enough that one voter reaches a majority, because a voter with a longer log refuses its vote.
  * So voters that reach no majority are removed repeatedly. If any remain, the one with the longest
  * log wins. */
-static bool elects(const uint32_t *neighbours_of, const struct mesh_voters *v, uint32_t left)
+static bool can_elect(const uint32_t *neighbours_of, const struct mesh_voters *v, uint32_t left)
 {
     for (uint32_t before = 0; left != before;) {
         before = left;
         for (uint32_t i = 0; i < v->count; i++) {
-            left &= size_of(neighbours_of[i] & left) < v->need ? ~BIT(i) : ~0U;
+            left &= count_bits(neighbours_of[i] & left) < v->need ? ~BIT(i) : ~0U;
         }
     }
     return left != 0;
 }
 
-bool mesh_writes(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
+bool mesh_can_write(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
                  raft_id leader)
 {
     uint32_t neighbours_of[RAFT_VOTERS_MAX];
@@ -77,10 +77,10 @@ bool mesh_writes(const struct mesh *m, enum mesh_age age, const struct mesh_vote
         neighbours_of[i] = neighbours(m, age, v, v->ids[i]);
         has_leader |= v->ids[i] == leader;
     }
-    return has_leader ? v->count >= v->need : elects(neighbours_of, v, BIT(v->count) - 1);
+    return has_leader ? v->count >= v->need : can_elect(neighbours_of, v, BIT(v->count) - 1);
 }
 
-uint32_t mesh_tolerates(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
+uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
                         raft_id leader)
 {
     uint32_t neighbours_of[RAFT_VOTERS_MAX], of_leader = 0;
@@ -91,9 +91,9 @@ uint32_t mesh_tolerates(const struct mesh *m, enum mesh_age age, const struct me
         of_leader |= v->ids[i] == leader ? BIT(i) : 0;
     }
     for (uint32_t left = 0; left < BIT(v->count); left++) {
-        const uint32_t failed = v->count - size_of(left);
+        const uint32_t failed = v->count - count_bits(left);
 
-        if (failed <= tolerates && !(left & of_leader) && !elects(neighbours_of, v, left)) {
+        if (failed <= tolerates && !(left & of_leader) && !can_elect(neighbours_of, v, left)) {
             tolerates = max_u32(failed, 1) - 1;
         }
     }

@@ -58,7 +58,7 @@ void timing_reply_received(struct raft *r, const struct raft_msg *m)
     }
 }
 
-static void yield_anew(struct election_timing *p)
+static void reset_yielding(struct election_timing *p)
 {
     p->yields_until = 0;
     p->insists = false;
@@ -70,16 +70,16 @@ void timing_term_began(struct raft *r)
 
     p->leaderless = p->had_leader ? 0 : p->leaderless + 1;
     p->had_leader = false;
-    yield_anew(p);
+    reset_yielding(p);
 }
 
 void timing_leader_heard(struct raft *r)
 {
     r->timing.had_leader = true;
-    yield_anew(&r->timing);
+    reset_yielding(&r->timing);
 }
 
-static mono_ms vote_takes(const struct raft *r)
+static mono_ms vote_duration(const struct raft *r)
 {
     /* a commit may have to wait for the one before */
     return (mono_ms)r->timing.save_ms * 2 + r->timing.reply_ms;
@@ -87,7 +87,7 @@ static mono_ms vote_takes(const struct raft *r)
 
 bool timing_votes_are_slow(const struct raft *r)
 {
-    return vote_takes(r) > r->config.election_timeout_ms;
+    return vote_duration(r) > r->config.election_timeout_ms;
 }
 
 mono_ms timing_pre_vote_wait(const struct raft *r)
@@ -128,19 +128,19 @@ void timing_pre_vote_began(struct raft *r)
     struct election_timing *p = &r->timing;
 
     if (p->insists) {
-        yield_anew(p);
+        reset_yielding(p);
     }
     p->insists = p->yields_until && r->now >= p->yields_until;
 }
 
 mono_ms timing_replication_wait(const struct raft *r)
 {
-    return timing_clamp(r, vote_takes(r) * 3 / 2);
+    return timing_clamp(r, vote_duration(r) * 3 / 2);
 }
 
 /* Returns the milliseconds to allow for an election. The time grows after terms without a
  * leader. */
-static mono_ms for_votes(const struct raft *r)
+static mono_ms vote_timeout(const struct raft *r)
 {
     const struct election_timing *p = &r->timing;
 
@@ -162,7 +162,7 @@ mono_ms timing_clamp(const struct raft *r, mono_ms time)
  * would end this election. */
 uint32_t timing_vote_began(struct raft *r)
 {
-    uint32_t time = (uint32_t)for_votes(r);
+    uint32_t time = (uint32_t)vote_timeout(r);
 
     r->vote_until = time > r->config.election_timeout_ms ? r->now + time : 0;
     return time;

@@ -6,7 +6,7 @@
 #include "core/raft/internal.h"
 
 /* A removed member gets the log for at most this many election timeouts. */
-enum { FAREWELL_TIMEOUTS = 10 };
+enum { REMOVAL_NOTICE_TIMEOUTS = 10 };
 
 struct progress *peers_find(const struct raft *r, raft_id id)
 {
@@ -36,10 +36,10 @@ static void peer_drop(struct raft *r, struct progress *p)
 
 /* Flags a follower as removed. It keeps getting the log for a limited time, until it learns of its
  * removal. */
-static void peer_leaves(const struct raft *r, struct progress *p)
+static void peer_set_removed(const struct raft *r, struct progress *p)
 {
-    p->leaving = raft_in_force(r)->index;
-    p->leaving_until = r->now + FAREWELL_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
+    p->removal_index = raft_in_force(r)->index;
+    p->leaving_until = r->now + REMOVAL_NOTICE_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
 }
 
 void peers_sync(struct raft *r)
@@ -54,8 +54,8 @@ void peers_sync(struct raft *r)
             peer_drop(r, p);
         } else if (member) {
             memcpy(p->address, member->address, sizeof p->address);
-        } else if (!p->leaving) {
-            peer_leaves(r, p);
+        } else if (!p->removal_index) {
+            peer_set_removed(r, p);
         }
     }
     for (uint32_t i = 0; i < m->members_count; i++) {
@@ -71,7 +71,7 @@ void peers_drop_removed(struct raft *r)
     for (uint32_t i = r->peers_count; i > 0; i--) {
         struct progress *p = &r->peers[i - 1];
         bool knows = p->removal_sent_seq && p->ack_seq >= p->removal_sent_seq;
-        if (p->leaving && (knows || r->now >= p->leaving_until)) {
+        if (p->removal_index && (knows || r->now >= p->leaving_until)) {
             peer_drop(r, p);
         }
     }
@@ -95,12 +95,12 @@ struct progress *peers_heard(struct raft *r, const struct raft_msg *m)
 
     /* Ignore unknown senders (trap 21), members that were added again since (trap 12), and sequence
      * numbers that were not sent in this term (rule 126). */
-    if (!p || m->session != p->session || !answers_since(r, m, r->asked_after) ||
+    if (!p || m->session != p->session || !answers_since(r, m, r->round_start_seq) ||
         m->stamp > r->now || (!m->reject && m->index > r->log.last)) {
         return NULL;
     }
     p->contact = r->now;
-    p->beats = 0;
+    p->unanswered_heartbeats = 0;
     p->ack_seq = max_u64(m->seq, p->ack_seq);
     p->ack_stamp = mono_later(m->stamp, p->ack_stamp);
     p->answer_ms = r->now - p->ack_stamp;
@@ -123,10 +123,10 @@ bool raft_peer_view(const struct raft *r, raft_id id, struct raft_peer_view *out
     return p;
 }
 
-bool raft_leaving(const struct raft *r, uint32_t number, raft_id *id, const char **address)
+bool raft_removed_peer_at(const struct raft *r, uint32_t number, raft_id *id, const char **address)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {
-        if (r->peers[i].leaving && number-- == 0) {
+        if (r->peers[i].removal_index && number-- == 0) {
             *id = r->peers[i].id;
             *address = r->peers[i].address;
             return true;

@@ -12,7 +12,7 @@ void progress_init(struct progress *p, const struct raft_member *m, raft_index n
         .state = PROGRESS_PROBE,
         .next = next,
         .probed = next - 1,
-        .moved = now,
+        .progressed_at = now,
         /* the first round covers the entries before the first one to be sent */
         .round_last = next - 1,
         .round_began = now,
@@ -26,14 +26,14 @@ void progress_done(struct progress *p)
     mem_free(p->window);
 }
 
-bool progress_answers(const struct progress *p)
+bool progress_is_responsive(const struct progress *p)
 {
-    return p->contact && p->ack_seq >= p->cut_seq;
+    return p->contact && p->ack_seq >= p->link_down_seq;
 }
 
 bool progress_heard_within(const struct progress *p, mono_ms ms, mono_ms now)
 {
-    return progress_answers(p) && now < p->contact + ms;
+    return progress_is_responsive(p) && now < p->contact + ms;
 }
 
 static void window_clear(struct progress *p)
@@ -69,7 +69,7 @@ void progress_sent(struct progress *p, raft_index last, uint32_t bytes, uint32_t
 {
     rd_assert(p->window_count < capacity);
     if (p->window_count == 0) {
-        p->moved = now; /* silence counts from now, because nothing was sent before */
+        p->progressed_at = now; /* silence counts from now, because nothing was sent before */
     }
     p->window[(p->window_head + p->window_count) % capacity] =
         (struct inflight){.last = last, .bytes = bytes};
@@ -84,7 +84,7 @@ bool progress_acked(struct progress *p, raft_index index, uint32_t capacity, mon
 
     if (moved) {
         p->match = index;
-        p->moved = now;
+        p->progressed_at = now;
     }
     while (p->window_count && p->window[p->window_head].last <= index) {
         p->window_bytes -= p->window[p->window_head].bytes;
@@ -95,7 +95,7 @@ bool progress_acked(struct progress *p, raft_index index, uint32_t capacity, mon
      * The answer to a heartbeat, which refers to `match`, proves less. */
     if (p->state == PROGRESS_PROBE && index >= p->probed) {
         p->state = PROGRESS_REPLICATE;
-        p->moved = now;
+        p->progressed_at = now;
     }
     if (p->next <= p->match) {
         p->next = p->match + 1;

@@ -15,7 +15,7 @@ struct raft *raft_new(const struct raft_config *config, raft_load_cb *load, void
     r->config = *config;
     r->lease_base_ms = config->election_timeout_ms;
     r->timing.had_leader = true; /* no term without a leader is known */
-    r->untaken = 1;
+    r->first_unsaved = 1;
     r->election_deadline = UINT64_MAX;
     r->commit_notice_deadline = UINT64_MAX;
     prng_seed(&r->prng, config->seed);
@@ -57,7 +57,7 @@ int raft_restore_entry(struct raft *r, const struct raft_entry *entry)
         return rc;
     }
     r->saved = r->log.last;
-    r->untaken = r->log.last + 1;
+    r->first_unsaved = r->log.last + 1;
     rlog_evict(&r->log, r->saved, r->config.cache_bytes_max);
     return 0;
 }
@@ -131,7 +131,7 @@ static const struct message_row {
 };
 
 /* Returns true if `m` is of a type that only a leader sends. */
-static bool is_leaders(const struct raft_msg *m)
+static bool is_leader_message(const struct raft_msg *m)
 {
     return m->type == RAFT_MSG_APPEND || m->type == RAFT_MSG_SNAPSHOT;
 }
@@ -141,32 +141,32 @@ static bool is_leaders(const struct raft_msg *m)
  * our last entry, or our last entry may be its removal, which may never be committed. */
 static bool may_raise_term(const struct raft *r, const struct raft_msg *m)
 {
-    return is_leaders(m) || membership_find(raft_in_force(r), m->from);
+    return is_leader_message(m) || membership_find(raft_in_force(r), m->from);
 }
 
-static bool is_within_reach(uint64_t ours, uint64_t theirs)
+static bool is_plausible_number(uint64_t ours, uint64_t theirs)
 {
     return theirs <= RAFT_NUMBER_MAX &&
            (ours == 0 || theirs <= ours || theirs - ours <= RAFT_AHEAD_MAX);
 }
 
-bool raft_believes(const struct raft *r, const struct raft_msg *m)
+bool raft_msg_is_plausible(const struct raft *r, const struct raft_msg *m)
 {
     raft_index last = r->log.last;
 
-    return is_within_reach(r->term, m->term) && is_within_reach(r->term, m->log_term) &&
-           is_within_reach(last, m->index) && is_within_reach(last, m->commit) &&
-           is_within_reach(last, m->hint);
+    return is_plausible_number(r->term, m->term) && is_plausible_number(r->term, m->log_term) &&
+           is_plausible_number(last, m->index) && is_plausible_number(last, m->commit) &&
+           is_plausible_number(last, m->hint);
 }
 
-bool raft_has_asked(const struct raft *r, const struct raft_msg *answer)
+bool raft_is_reply_to_us(const struct raft *r, const struct raft_msg *answer)
 {
     return answers_since(r, answer, r->seq_start);
 }
 
 static void on_message(struct raft *r, const struct raft_msg *m)
 {
-    if (!raft_believes(r, m)) {
+    if (!raft_msg_is_plausible(r, m)) {
         return;
     }
     if (!uuid_is_set(&r->cluster) || !uuid_equal(&m->cluster, &r->cluster) ||
@@ -183,7 +183,7 @@ static void on_message(struct raft *r, const struct raft_msg *m)
         if (!may_raise_term(r, m)) {
             return;
         }
-        role_follow(r, m->term, is_leaders(m) ? m->from : 0, "a message of term # came", m->term);
+        role_follow(r, m->term, is_leader_message(m) ? m->from : 0, "a message of term # came", m->term);
     }
     if (m->term < r->term) {
         if (row->stale) {
@@ -229,7 +229,7 @@ static int on_propose(struct raft *r, const struct raft_event *e)
                        e->propose.data);
     for (uint32_t i = 0; i < r->peers_count; i++) {
         if (e->propose.awaited_by_all || r->peers[i].id == e->propose.awaited_by) {
-            r->peers[i].awaited = r->log.last;
+            r->peers[i].awaited_index = r->log.last;
         }
     }
     r->fx->propose_code = 0;
@@ -288,7 +288,7 @@ static int on_disk(struct raft *r, const struct raft_event *e)
     }
     static const char why[] = "disk: a log commit is overdue, # entries wait for it";
     uint64_t waiting = r->log.last - r->saved;
-    if (r->state != RAFT_LEADER || !transfer_give_way(r, why, waiting)) {
+    if (r->state != RAFT_LEADER || !transfer_start_urgent(r, why, waiting)) {
         role_follow(r, r->term, 0, why, waiting);
     }
     return 0;
@@ -300,7 +300,7 @@ static int on_link_down(struct raft *r, const struct raft_event *e)
 
     if (p) {
         progress_probe(p);
-        p->cut_seq = r->seq + 1; /* answers to earlier messages do not count */
+        p->link_down_seq = r->seq + 1; /* answers to earlier messages do not count */
     } else if (r->state != RAFT_LEADER && e->peer == r->leader) {
         read_fail_all(r, -RD_ENOT_READY); /* the request may be lost: the caller asks again */
     }
@@ -359,7 +359,7 @@ static int on_change(struct raft *r, const struct raft_event *e)
     const struct raft_change *c = e->change;
     bool is_valid = c && c->kind > 0 && c->kind < RAFT_CHANGE_COUNT && c->id != 0 &&
                  (c->kind != RAFT_CHANGE_ADD || (uuid_is_set(&c->store) && c->address[0])) &&
-                 (c->kind != RAFT_CHANGE_TAKE_UP || uuid_is_set(&c->store));
+                 (c->kind != RAFT_CHANGE_ACCEPT_INVITE || uuid_is_set(&c->store));
 
     if (!is_valid) {
         return -RD_EINVALID;
@@ -412,7 +412,7 @@ static int on_snapshot_send(struct raft *r, const struct raft_event *e)
 
 static int on_piece_taken(struct raft *r, const struct raft_event *e)
 {
-    snapshot_taken(r, e);
+    snapshot_answer_piece(r, e);
     return 0;
 }
 
@@ -464,7 +464,7 @@ int raft_step(struct raft *r, mono_ms now, const struct raft_event *event, struc
     rd_assert(!r->fx); /* the core is never called during a step (trap 49) */
     r->now = mono_later(now, r->now);
     r->fx = fx;
-    transfer_follow_clock(r);
+    transfer_end_expired_wait(r);
     int rc = event_table[event->type](r, event);
     r->fx = NULL;
     return rc;
@@ -490,7 +490,7 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
         .leader = r->leader,
         .leader_committed = r->leader && rlog_term(&r->log, r->commit) == r->term,
         .leader_contact = r->leader_contact.at,
-        .gone = r->gone,
+        .gone = r->gone_leader,
         .commit = r->commit,
         .base = r->log.base.index,
         .last = r->log.last,
@@ -509,7 +509,7 @@ void raft_view_get(const struct raft *r, struct raft_view *out)
             r->transfer.phase == TRANSFER_STOP
                 ? (uint32_t)min_u64(r->transfer.stop_by - r->transfer.stop_began, UINT32_MAX)
                 : 0,
-        .claims_after = claims_after(r),
+        .claims_after = claims_allowed_from(r),
         .claims_from = r->now < r->claims_received.until ? r->claims_received.peer : 0,
         .votes_are_slow = timing_votes_are_slow(r),
         .save_ms = r->timing.save_ms,

@@ -226,11 +226,11 @@ int raft_step(struct raft *r, mono_ms now, const struct raft_event *event, struc
 /* Returns true if the terms and indexes of `m` are plausible. Other messages are ignored. A node
  * without a term or log accepts any value, because it may be a new member of an old cluster, or may
  * have been reset because it was too far behind. */
-bool raft_believes(const struct raft *r, const struct raft_msg *m);
+bool raft_msg_is_plausible(const struct raft *r, const struct raft_msg *m);
 
 /* Returns true if `answer` replies to a message of this process. If not, its timestamp may come
  * from another clock. */
-bool raft_has_asked(const struct raft *r, const struct raft_msg *answer);
+bool raft_is_reply_to_us(const struct raft *r, const struct raft_msg *answer);
 
 /* Returns the earliest time at which RAFT_EV_TICK has something to do, or UINT64_MAX if there is
  * none. */
@@ -266,7 +266,7 @@ void raft_save_probe(struct raft *r);
 
 /* Returns true if the next save has data that messages may wait for. Returns false if it is only a
  * disk probe, or only trims entries. */
-bool raft_save_promises(const struct raft *r);
+bool raft_save_blocks_messages(const struct raft *r);
 
 /* Fills `save` with everything that changed since the last call, with at most `bytes_max` bytes of
  * payload but at least one entry. Returns false if there is nothing to save. The caller writes it
@@ -305,7 +305,7 @@ bool raft_snapshot_needed(const struct raft *r, raft_id id);
 
 /* On the leader, returns the index after which members that answer may still need entries, or
  * UINT64_MAX if no member needs any. */
-raft_index raft_needed(const struct raft *r);
+raft_index raft_entries_needed_after(const struct raft *r);
 
 /* ---- View: cheap queries without effects ---- */
 
@@ -442,7 +442,7 @@ void raft_set_host(struct raft *r, raft_id id, struct successor_host host);
 void raft_set_application(struct raft *r, bool had_one, uint32_t grace_ms);
 /* On the leader, sets the member that is in maintenance, or 0 for none. A change of the voters
  * counts that member as down. */
-void raft_set_absent(struct raft *r, raft_id id);
+void raft_set_in_maintenance(struct raft *r, raft_id id);
 /* On the leader, records which links its followers lack. */
 void raft_set_mesh(struct raft *r, const struct mesh *mesh);
 /* On the leader, returns 0 unless a missing link prevents the promotion of this learner. Returns
@@ -456,7 +456,7 @@ mono_ms raft_lag_limit(uint32_t election_timeout_ms);
 /* Enumerates the removed members that the leader is still informing of their removal: sets `id` and
  * `address` (borrowed) for the one at position `number`, counted from 0. Returns false if there are
  * no more. */
-bool raft_leaving(const struct raft *r, uint32_t number, raft_id *id, const char **address);
+bool raft_removed_peer_at(const struct raft *r, uint32_t number, raft_id *id, const char **address);
 
 /* Returns the term of an entry in the log or of its base, or 0 if the entry was trimmed. `index`
  * must not be above the last index. */

@@ -8,7 +8,7 @@ void raft_set_mesh(struct raft *r, const struct mesh *mesh)
     r->mesh = *mesh;
 }
 
-static struct mesh_voters able_voters(const struct raft *r, const struct raft_membership *m)
+static struct mesh_voters writable_voters(const struct raft *r, const struct raft_membership *m)
 {
     struct mesh_voters v = {.need = membership_quorum(m)};
 
@@ -20,11 +20,11 @@ static struct mesh_voters able_voters(const struct raft *r, const struct raft_me
     return v;
 }
 
-uint32_t reach_of(const struct raft *r, raft_id id)
+uint32_t reach_voter_count(const struct raft *r, raft_id id)
 {
-    const struct mesh_voters v = able_voters(r, raft_in_force(r));
+    const struct mesh_voters v = writable_voters(r, raft_in_force(r));
 
-    return mesh_reach(&r->mesh, MESH_NOW, &v, id);
+    return mesh_reachable_voters(&r->mesh, MESH_NOW, &v, id);
 }
 
 /* Returns true if the voters other than `id` could elect a leader. It is not enough that this
@@ -32,7 +32,7 @@ uint32_t reach_of(const struct raft *r, raft_id id)
 bool reach_elects_without(const struct raft *r, enum mesh_age age, const struct raft_membership *m,
                           raft_id id)
 {
-    const struct mesh_voters able = able_voters(r, m);
+    const struct mesh_voters able = writable_voters(r, m);
     struct mesh_voters others = {.need = able.need};
 
     for (uint32_t i = 0; i < able.count; i++) {
@@ -40,10 +40,10 @@ bool reach_elects_without(const struct raft *r, enum mesh_age age, const struct 
             others.ids[others.count++] = able.ids[i];
         }
     }
-    return mesh_writes(&r->mesh, age, &others, 0);
+    return mesh_can_write(&r->mesh, age, &others, 0);
 }
 
-uint32_t reach_strands(const struct raft *r, raft_id id)
+uint32_t reach_cut_off_weight(const struct raft *r, raft_id id)
 {
     const struct raft_membership *m = raft_in_force(r);
     uint32_t weight = 0;
@@ -51,8 +51,8 @@ uint32_t reach_strands(const struct raft *r, raft_id id)
     for (uint32_t i = 0; i < m->members_count; i++) {
         const raft_id other = m->members[i].id;
 
-        if (ability_of(r, other) != RAFT_SILENT && (mesh_lacks(&r->mesh, MESH_NOW, id, other) ||
-                                                    mesh_lacks(&r->mesh, MESH_NOW, other, id))) {
+        if (ability_of(r, other) != RAFT_SILENT && (mesh_lacks_link(&r->mesh, MESH_NOW, id, other) ||
+                                                    mesh_lacks_link(&r->mesh, MESH_NOW, other, id))) {
             weight += m->members[i].role == RAFT_VOTER ? RAFT_MEMBERS_MAX : 1;
         }
     }
@@ -62,17 +62,17 @@ uint32_t reach_strands(const struct raft *r, raft_id id)
 /* Refuses with a reason that names a missing link of the member `id`, or returns 0 if it lacks
  * none. Unless `is_lasting`, the code is -RD_ENOT_READY, because the link may be back at the next
  * attempt. */
-static int refuse(const struct raft *r, const struct mesh_voters *v, raft_id id, bool is_lasting,
+static int refuse_naming_link(const struct raft *r, const struct mesh_voters *v, raft_id id, bool is_lasting,
                   const char *text, struct raft_reason *why)
 {
     const enum mesh_age age = is_lasting ? MESH_LASTING : MESH_NOW;
     const int code = is_lasting ? -RD_EWOULD_LOSE_QUORUM : -RD_ENOT_READY;
 
     for (uint32_t i = 0; i < v->count; i++) {
-        if (mesh_lacks(&r->mesh, age, id, v->ids[i])) {
+        if (mesh_lacks_link(&r->mesh, age, id, v->ids[i])) {
             return raft_refuse(why, code, text, id, v->ids[i], id);
         }
-        if (mesh_lacks(&r->mesh, age, v->ids[i], id)) {
+        if (mesh_lacks_link(&r->mesh, age, v->ids[i], id)) {
             return raft_refuse(why, code, text, v->ids[i], id, id);
         }
     }
@@ -84,16 +84,16 @@ static int refuse(const struct raft *r, const struct mesh_voters *v, raft_id id,
 static bool could_lead(const struct raft *r, enum mesh_age age, const struct mesh_voters *v,
                        raft_id id)
 {
-    return mesh_reach(&r->mesh, age, v, id) >= min_u32(v->need, v->count);
+    return mesh_reachable_voters(&r->mesh, age, v, id) >= min_u32(v->need, v->count);
 }
 
 int reach_check_successor(const struct raft *r, raft_id id, struct raft_reason *why)
 {
-    const struct mesh_voters v = able_voters(r, raft_in_force(r));
+    const struct mesh_voters v = writable_voters(r, raft_in_force(r));
 
     return could_lead(r, MESH_NOW, &v, id)
                ? 0
-               : refuse(r, &v, id, !could_lead(r, MESH_LASTING, &v, id),
+               : refuse_naming_link(r, &v, id, !could_lead(r, MESH_LASTING, &v, id),
                         "@ cannot reach @, so the new leader would have no majority: "
                         "repair that link first",
                         why);
@@ -110,14 +110,14 @@ static raft_id find_successor(const struct raft *r, enum mesh_age age, const str
     return 0;
 }
 
-static bool weakens(const struct raft *r, enum mesh_age age, const struct mesh_voters *next)
+static bool tolerates_fewer_failures(const struct raft *r, enum mesh_age age, const struct mesh_voters *next)
 {
     static const struct mesh whole;
-    const struct mesh_voters now = able_voters(r, raft_in_force(r));
+    const struct mesh_voters now = writable_voters(r, raft_in_force(r));
 
-    return mesh_tolerates(&r->mesh, age, next, r->config.id) <
-           min_u32(mesh_tolerates(&r->mesh, age, &now, r->config.id),
-                   mesh_tolerates(&whole, age, next, r->config.id));
+    return mesh_failures_tolerated(&r->mesh, age, next, r->config.id) <
+           min_u32(mesh_failures_tolerated(&r->mesh, age, &now, r->config.id),
+                   mesh_failures_tolerated(&whole, age, next, r->config.id));
 }
 
 /* Checks that promoting the learner, which raises the number of votes needed, is safe with the
@@ -125,15 +125,15 @@ static bool weakens(const struct raft *r, enum mesh_age age, const struct mesh_v
  * cluster with a missing link can still grow. */
 int raft_check_links_of_learner(const struct raft *r, raft_id id, struct raft_reason *why)
 {
-    struct mesh_voters v = able_voters(r, raft_in_force(r));
+    struct mesh_voters v = writable_voters(r, raft_in_force(r));
 
     if (v.count == RAFT_VOTERS_MAX) {
         return 0;
     }
     v.ids[v.count++] = id;
     v.need = (membership_voters(raft_in_force(r)) + 1) / 2 + 1;
-    return weakens(r, MESH_NOW, &v)
-               ? refuse(r, &v, id, weakens(r, MESH_LASTING, &v),
+    return tolerates_fewer_failures(r, MESH_NOW, &v)
+               ? refuse_naming_link(r, &v, id, tolerates_fewer_failures(r, MESH_LASTING, &v),
                         "@ cannot reach @, so the cluster would tolerate fewer failures "
                         "with "
                         "a new voter. Node # is a learner until that link is repaired",
@@ -144,13 +144,13 @@ int raft_check_links_of_learner(const struct raft *r, raft_id id, struct raft_re
 int reach_check_change(const struct raft *r, const struct raft_change *c,
                        const struct raft_membership *next, struct raft_reason *why)
 {
-    const struct mesh_voters v = able_voters(r, next);
+    const struct mesh_voters v = writable_voters(r, next);
 
     if (c->kind == RAFT_CHANGE_PROMOTE) {
         return raft_check_links_of_learner(r, c->id, why);
     }
     if (!membership_is_voter(next, r->config.id) && v.count && !find_successor(r, MESH_NOW, &v)) {
-        return refuse(r, &v, v.ids[0], !find_successor(r, MESH_LASTING, &v),
+        return refuse_naming_link(r, &v, v.ids[0], !find_successor(r, MESH_LASTING, &v),
                       "@ cannot reach @, so no voter would have a majority without this "
                       "leader: repair that link first",
                       why);

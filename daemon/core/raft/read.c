@@ -9,7 +9,7 @@
 /* The most reads that wait for a round. Beyond that, the oldest one has to be retried. */
 enum { READS_MAX = 4096 };
 
-static void answer(struct raft *r, const struct pending_read *read, int code)
+static void answer_read(struct raft *r, const struct pending_read *read, int code)
 {
     if (read->from == 0) {
         effects_read(r, read->token, code, read->index);
@@ -37,7 +37,7 @@ static void reads_drop_first(struct raft *r, uint32_t count)
 static void reads_add(struct raft *r, const struct pending_read *read)
 {
     if (r->reads_count == READS_MAX) {
-        answer(r, &r->reads[0], -RD_ENOT_READY);
+        answer_read(r, &r->reads[0], -RD_ENOT_READY);
         reads_drop_first(r, 1);
     }
     r->reads = mem_grow(r->reads, r->reads_count, &r->reads_capacity, sizeof *r->reads);
@@ -48,7 +48,7 @@ void read_fail_all(struct raft *r, int code)
 {
     for (uint32_t i = 0; i < r->reads_count; i++) {
         if (r->reads[i].from == 0) {
-            answer(r, &r->reads[i], code);
+            answer_read(r, &r->reads[i], code);
         }
     }
     r->reads_count = 0;
@@ -74,7 +74,7 @@ void read_check_round(struct raft *r)
     uint32_t done = 0;
 
     while (done < r->reads_count && r->reads[done].need_seq <= reached) {
-        answer(r, &r->reads[done], 0);
+        answer_read(r, &r->reads[done], 0);
         done++;
     }
     reads_drop_first(r, done);
@@ -105,7 +105,7 @@ static void leader_read(struct raft *r, struct pending_read *read)
     read->index = max_u64(r->commit, r->term_start);
     uint32_t lease = raft_read_lease_remaining(r, r->now);
     if (lease > 0) {
-        answer(r, read, 0);
+        answer_read(r, read, 0);
         r->round_wanted |= wants_renewal(r, lease);
         return;
     }
@@ -128,7 +128,7 @@ void read_request(struct raft *r, uint64_t token)
         return;
     }
     if (r->leader == 0) {
-        answer(r, &read, -RD_ENO_LEADER);
+        answer_read(r, &read, -RD_ENO_LEADER);
         return;
     }
     struct raft_msg *ask = effects_message(r, RAFT_MSG_READ_INDEX, r->leader);
@@ -146,7 +146,7 @@ void read_on_request(struct raft *r, const struct raft_msg *m)
     if (r->state == RAFT_LEADER && m->term == r->term) {
         leader_read(r, &read);
     } else {
-        answer(r, &read, -RD_ENOT_LEADER);
+        answer_read(r, &read, -RD_ENOT_LEADER);
     }
 }
 
@@ -161,7 +161,7 @@ void read_on_reply(struct raft *r, const struct raft_msg *m)
             read.index = m->index;
             r->reads_count--;
             memmove(&r->reads[i], &r->reads[i + 1], (r->reads_count - i) * sizeof *r->reads);
-            answer(r, &read, m->reject ? -RD_ENOT_LEADER : 0);
+            answer_read(r, &read, m->reject ? -RD_ENOT_LEADER : 0);
             return;
         }
     }

@@ -52,7 +52,7 @@ void replication_commit(struct raft *r)
 static void record_commit_sent(const struct raft *r, struct progress *p, raft_index commit)
 {
     p->commit_sent = commit;
-    if (p->leaving && p->removal_sent_seq == 0 && p->match >= p->leaving && commit >= p->leaving) {
+    if (p->removal_index && p->removal_sent_seq == 0 && p->match >= p->removal_index && commit >= p->removal_index) {
         p->removal_sent_seq = r->seq;
     }
 }
@@ -90,13 +90,13 @@ static void send_heartbeat(struct raft *r, struct progress *p)
  * slow down a slow link or disk further. So the leader sends an empty append that refers to the
  * last entry sent and is delivered after it. A refusal shows that entries were lost, and an
  * acknowledgement covers all of them. */
-static void ask_silent_peers(struct raft *r)
+static void probe_overdue_peers(struct raft *r)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {
         struct progress *p = &r->peers[i];
         if (p->window_count && p->next > r->log.base.index &&
-            r->now >= p->moved + r->config.heartbeat_ms) {
-            append_message(r, p, p->next - 1)->behind = true;
+            r->now >= p->progressed_at + r->config.heartbeat_ms) {
+            append_message(r, p, p->next - 1)->keep_order = true;
             effects_send(r, false);
         }
     }
@@ -113,13 +113,13 @@ void replication_round(struct raft *r)
 }
 
 /* Sends the regular heartbeat. An extra round for a read does not postpone it. */
-void replication_beat(struct raft *r)
+void replication_heartbeat(struct raft *r)
 {
     r->heartbeat_deadline = r->now + r->config.heartbeat_ms;
     replication_round(r);
-    ask_silent_peers(r);
+    probe_overdue_peers(r);
     for (uint32_t i = 0; i < r->peers_count; i++) {
-        r->peers[i].beats++;
+        r->peers[i].unanswered_heartbeats++;
     }
 }
 
@@ -129,7 +129,7 @@ void replication_beat(struct raft *r)
  * itself, although thesis 4.2.2 allows that. A learner's vote may be needed too, if one voter has
  * its promotion. So a learner gets only committed entries until this term has a commit (rule
  * 109). */
-static raft_index sendable(const struct raft *r, const struct progress *p)
+static raft_index last_sendable_index(const struct raft *r, const struct progress *p)
 {
     const struct raft_membership *m = raft_in_force(r);
     bool pending = m->index > r->commit && r->memberships_count > 1;
@@ -142,7 +142,7 @@ static raft_index sendable(const struct raft *r, const struct progress *p)
 
 static bool may_send(const struct raft *r, const struct progress *p)
 {
-    if (p->state == PROGRESS_SNAPSHOT || p->next > sendable(r, p)) {
+    if (p->state == PROGRESS_SNAPSHOT || p->next > last_sendable_index(r, p)) {
         return false;
     }
     if (p->state == PROGRESS_PROBE) {
@@ -155,7 +155,7 @@ static bool may_send(const struct raft *r, const struct progress *p)
 static void send_entries(struct raft *r, struct progress *p)
 {
     struct raft_msg *m = append_message(r, p, p->next - 1);
-    raft_index left = sendable(r, p) - p->next + 1;
+    raft_index left = last_sendable_index(r, p) - p->next + 1;
     uint32_t count_max = (uint32_t)min_u64(left, r->config.append_entries_max);
     uint32_t bytes = 0;
 
@@ -171,7 +171,7 @@ static void send_entries(struct raft *r, struct progress *p)
 
 /* Returns true if a heartbeat would give the follower a new commit index. It cannot if the last
  * entry that the follower is known to have was trimmed here. */
-static bool commit_is_news(const struct raft *r, const struct progress *p)
+static bool has_new_commit_index(const struct raft *r, const struct progress *p)
 {
     raft_index known = min_u64(r->commit, p->match);
 
@@ -191,8 +191,8 @@ void replication_send(struct raft *r)
         while (may_send(r, p)) {
             send_entries(r, p);
         }
-        if (commit_is_news(r, p)) {
-            if (notice_due || p->commit_urgent || p->commit_sent < p->awaited) {
+        if (has_new_commit_index(r, p)) {
+            if (notice_due || p->commit_urgent || p->commit_sent < p->awaited_index) {
                 send_heartbeat(r, p);
             } else {
                 waiting = true;
@@ -214,7 +214,7 @@ static void on_rejected(struct raft *r, struct progress *p, const struct raft_ms
         m->seq < p->probed_seq) {
         return; /* a late or repeated refusal (trap 18) */
     }
-    raft_index agree = rlog_agree(&r->log, m->hint, m->log_term);
+    raft_index agree = rlog_last_possible_match(&r->log, m->hint, m->log_term);
 
     agree = agree < m->index ? agree : m->index - 1;
     progress_probe_from(p, max_u64(agree, p->match) + 1);

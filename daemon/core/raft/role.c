@@ -27,7 +27,7 @@ void role_timer_reset(struct raft *r)
 
 /* Ends a running handover because this node stops leading. It has succeeded if TimeoutNow was sent,
  * and has failed otherwise. */
-static void end_hand_over(struct raft *r)
+static void end_handover(struct raft *r)
 {
     static const struct raft_reason none;
     struct raft_reason why = {.text = "leadership was lost before @ was told",
@@ -48,7 +48,7 @@ static void stop_leading(struct raft *r)
      * the lease may have been longer than the shortest timeout known now allows. */
     mono_ms end = lease_end(r, r->config.election_timeout_ms, r->now);
 
-    end_hand_over(r);
+    end_handover(r);
     r->refuse_until = mono_later(r->refuse_until, end);
     peers_free(r);
     r->commit_notice_deadline = UINT64_MAX;
@@ -113,7 +113,7 @@ void role_ask_votes(struct raft *r, enum raft_msg_type type, raft_term term, boo
 {
     const struct raft_membership *m = raft_in_force(r);
 
-    r->asked_after = r->seq;
+    r->round_start_seq = r->seq;
     for (uint32_t i = 0; i < m->members_count; i++) {
         role_ask_vote(r, &m->members[i], type, term, transfer);
     }
@@ -131,7 +131,7 @@ void role_become_candidate(struct raft *r, bool transfer)
     role_ask_votes(r, RAFT_MSG_VOTE, r->term, transfer);
 }
 
-void role_stand(struct raft *r, const char *reason, uint64_t number)
+void role_campaign_now(struct raft *r, const char *reason, uint64_t number)
 {
     role_follow(r, r->term, 0, reason, number);
     role_become_candidate(r, true); /* only this campaign ignores the lease (traps 35, 50) */

@@ -16,9 +16,9 @@ bool save_hard_is_under_way(const struct raft *r)
     return !r->hard_dirty && r->saves_done < r->hard_taken;
 }
 
-bool raft_save_promises(const struct raft *r)
+bool raft_save_blocks_messages(const struct raft *r)
 {
-    return r->hard_dirty || r->untaken <= r->log.last || r->base_reset;
+    return r->hard_dirty || r->first_unsaved <= r->log.last || r->base_reset;
 }
 
 void raft_save_probe(struct raft *r)
@@ -28,19 +28,19 @@ void raft_save_probe(struct raft *r)
 
 bool raft_save_wanted(const struct raft *r)
 {
-    return raft_save_promises(r) || compaction_save_wanted(r) || r->probe_wanted;
+    return raft_save_blocks_messages(r) || compaction_save_wanted(r) || r->probe_wanted;
 }
 
 static void take_entries(struct raft *r, uint64_t bytes_max, struct raft_save *save)
 {
-    uint32_t left = (uint32_t)(r->log.last - r->untaken + 1);
+    uint32_t left = (uint32_t)(r->log.last - r->first_unsaved + 1);
 
-    save->first = r->untaken;
+    save->first = r->first_unsaved;
     save->entries = mem_alloc(left * sizeof *save->entries);
-    save->entries_count = rlog_read(&r->log, r->untaken, left, bytes_max, save->entries);
+    save->entries_count = rlog_read(&r->log, r->first_unsaved, left, bytes_max, save->entries);
     save->last = save->entries[save->entries_count - 1].index;
     save->last_term = save->entries[save->entries_count - 1].term;
-    r->untaken = save->last + 1;
+    r->first_unsaved = save->last + 1;
 }
 
 bool raft_save_take(struct raft *r, uint64_t bytes_max, struct raft_save *save)
@@ -65,7 +65,7 @@ bool raft_save_take(struct raft *r, uint64_t bytes_max, struct raft_save *save)
         r->hard_taken = r->saves_taken;
     }
     compaction_save_take(r, save);
-    if (r->untaken <= r->log.last) {
+    if (r->first_unsaved <= r->log.last) {
         take_entries(r, bytes_max, save);
     }
     return true;
@@ -92,7 +92,7 @@ void save_on_persisted(struct raft *r, const struct raft_event *event)
      * entries have to be written again, an earlier save does not count for them, because the
      * next save may hold only a part. */
     if (rlog_holds(&r->log, index, event->persisted.entry_term)) {
-        index = index < r->untaken ? index : r->untaken - 1;
+        index = index < r->first_unsaved ? index : r->first_unsaved - 1;
         if (index > r->saved) {
             r->saved = index;
             rlog_evict(&r->log, r->saved, r->config.cache_bytes_max);

@@ -29,7 +29,7 @@ bool raft_snapshot_needed(const struct raft *r, raft_id id)
     return p && p->state == PROGRESS_SNAPSHOT;
 }
 
-raft_index raft_needed(const struct raft *r)
+raft_index raft_entries_needed_after(const struct raft *r)
 {
     mono_ms kept_ms = KEPT_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
     raft_index needed = UINT64_MAX;
@@ -113,18 +113,18 @@ void snapshot_refuse(struct raft *r, const struct raft_msg *m)
 
 void snapshot_on_piece(struct raft *r, const struct raft_msg *m)
 {
-    if (m->index == 0 || m->log_term > m->term || !follower_hears(r, m)) {
+    if (m->index == 0 || m->log_term > m->term || !follower_accept_leader(r, m)) {
         return; /* not a valid snapshot */
     }
-    bool holds = rlog_holds(&r->log, m->index, m->log_term);
+    bool has_entry = rlog_holds(&r->log, m->index, m->log_term);
     /* A different entry can be committed here if `raftctl recover` was run on older data than
      * ours. */
     bool is_committed = m->index >= r->log.base.index && m->index <= r->commit;
-    if (holds ? rlog_chain(&r->log, m->index) != m->chain : is_committed) {
+    if (has_entry ? rlog_chain(&r->log, m->index) != m->chain : is_committed) {
         r->fx->diverged = true;
         return;
     }
-    if (!holds && m->index > r->commit) {
+    if (!has_entry && m->index > r->commit) {
         r->fx->snapshot = m; /* the caller handles it, then sends RAFT_EV_PIECE_TAKEN */
         return;
     }
@@ -134,7 +134,7 @@ void snapshot_on_piece(struct raft *r, const struct raft_msg *m)
     reply_done(r, m);
 }
 
-void snapshot_taken(struct raft *r, const struct raft_event *event)
+void snapshot_answer_piece(struct raft *r, const struct raft_event *event)
 {
     const struct raft_msg *m = event->snapshot.message;
 

@@ -30,7 +30,7 @@ static uint64_t value_may_store(const struct raft *r, raft_id voter, mono_ms now
 /* Returns the bytes in flight to this follower that can delay the next commit. If it lacks the next
  * entry, only its first message counts, because later ones wait behind that. Otherwise any of its
  * messages may fill a link that the followers share. A single entry is sent however large it is. */
-static uint64_t bytes_in_the_way(const struct raft *r, const struct progress *p)
+static uint64_t bytes_delaying_commit(const struct raft *r, const struct progress *p)
 {
     uint64_t first = p->window_count ? p->window[p->window_head].bytes : 0;
     uint64_t most = max_u64(first, r->config.append_bytes_max);
@@ -40,12 +40,12 @@ static uint64_t bytes_in_the_way(const struct raft *r, const struct progress *p)
 
 /* Returns the milliseconds that the unacknowledged messages need on the slowest supported link.
  * Returns 0 if no majority could store them, because waiting would not help. */
-static mono_ms time_on_the_way(const struct raft *r)
+static mono_ms transmission_time(const struct raft *r)
 {
     uint64_t bytes = 0;
 
     for (uint32_t i = 0; i < r->peers_count; i++) {
-        bytes += may_store(r, &r->peers[i]) ? bytes_in_the_way(r, &r->peers[i]) : 0;
+        bytes += may_store(r, &r->peers[i]) ? bytes_delaying_commit(r, &r->peers[i]) : 0;
     }
     bool is_of_use = bytes >= LINK_BYTES_PER_MS && quorum_reached(r, value_may_store, r->now);
     return is_of_use ? bytes / LINK_BYTES_PER_MS : 0;
@@ -57,7 +57,7 @@ static bool has_storing_voter(const struct raft *r)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {
         const struct progress *p = &r->peers[i];
-        if (p->match > r->commit && progress_answers(p) &&
+        if (p->match > r->commit && progress_is_responsive(p) &&
             membership_is_voter(raft_in_force(r), p->id)) {
             return true;
         }
@@ -72,7 +72,7 @@ mono_ms stall_deadline(const struct raft *r)
         return UINT64_MAX;
     }
     mono_ms usual = 2 * timing_replication_wait(r);
-    return r->commit_moved + max_u64(usual, r->stall_ms) + time_on_the_way(r);
+    return r->commit_moved + max_u64(usual, r->stall_ms) + transmission_time(r);
 }
 
 bool stall_timed_out(const struct raft *r)

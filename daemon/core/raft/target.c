@@ -10,20 +10,20 @@ enum {
     TRANSFER_HEARD_BEATS = 3,
 };
 
-mono_ms target_window(const struct raft *r)
+mono_ms target_heard_window(const struct raft *r)
 {
     return TRANSFER_HEARD_BEATS * (mono_ms)r->config.heartbeat_ms;
 }
 
 static bool was_heard(const struct raft *r, const struct progress *p)
 {
-    return progress_answers(p) && r->now <= p->contact + target_window(r);
+    return progress_is_responsive(p) && r->now <= p->contact + target_heard_window(r);
 }
 
 /* Returns true if this node has not led for long enough to have heard all followers. */
-static bool is_young(const struct raft *r)
+static bool is_new_leader(const struct raft *r)
 {
-    return r->now < r->leader_since + target_window(r);
+    return r->now < r->leader_since + target_heard_window(r);
 }
 
 /* Returns true if it is too early to call the member silent. A paused leader sends and hears
@@ -31,7 +31,7 @@ static bool is_young(const struct raft *r)
  * not timed, so the wait ends however late they are sent. */
 static bool may_answer_yet(const struct raft *r, const struct progress *p)
 {
-    return is_young(r) || p->beats < TRANSFER_HEARD_BEATS;
+    return is_new_leader(r) || p->unanswered_heartbeats < TRANSFER_HEARD_BEATS;
 }
 
 int target_check_silence(const struct raft *r, const struct progress *p, struct raft_reason *why)
@@ -46,7 +46,7 @@ int target_check_silence(const struct raft *r, const struct progress *p, struct 
                    : raft_refuse(why, -RD_EUNREACHABLE, "@ has not been heard in this term", p->id,
                                  0, 0);
     }
-    if (!progress_answers(p)) {
+    if (!progress_is_responsive(p)) {
         return raft_refuse(why, -RD_EUNREACHABLE,
                            "the link to @ is down, it was last heard # ms ago", p->id,
                            r->now - p->contact, 0);
@@ -55,11 +55,11 @@ int target_check_silence(const struct raft *r, const struct progress *p, struct 
         return raft_refuse(why, -RD_ENOT_READY,
                            "@ was last heard # ms ago, but only # heartbeats were sent since: "
                            "try again",
-                           p->id, r->now - p->contact, p->beats);
+                           p->id, r->now - p->contact, p->unanswered_heartbeats);
     }
     return raft_refuse(why, -RD_EUNREACHABLE,
                        "@ was last heard # ms ago, more than the # ms that count as reachable",
-                       p->id, r->now - p->contact, target_window(r));
+                       p->id, r->now - p->contact, target_heard_window(r));
 }
 
 /* Refuses a target that cannot store entries now, because the handover would hold writes back and
@@ -99,7 +99,7 @@ int target_check(const struct raft *r, raft_id id, struct raft_reason *why)
 
 /* Returns true if this node has recently failed to take over. It is chosen last, because it may be
  * failing itself. */
-static bool has_failed(const struct raft *r, raft_id id)
+static bool failed_to_take_over(const struct raft *r, raft_id id)
 {
     return id == r->transfer_failed &&
            r->now < r->transfer_failed_at +
@@ -108,7 +108,7 @@ static bool has_failed(const struct raft *r, raft_id id)
 
 /* Estimates the milliseconds that the follower needs for its missing entries, at the speed of its
  * last catch-up round. */
-static mono_ms time_for_rest(const struct raft *r, const struct progress *p)
+static mono_ms catch_up_time(const struct raft *r, const struct progress *p)
 {
     uint64_t rest = r->log.last - p->match;
 
@@ -119,7 +119,7 @@ static mono_ms time_for_rest(const struct raft *r, const struct progress *p)
  * taken if that is longer. */
 static mono_ms time_to_store(const struct raft *r, const struct progress *p)
 {
-    mono_ms waits = p->window_count ? r->now - p->moved : 0;
+    mono_ms waits = p->window_count ? r->now - p->progressed_at : 0;
 
     return max_u64(waits, p->append_ms);
 }
@@ -128,7 +128,7 @@ static mono_ms time_to_store(const struct raft *r, const struct progress *p)
  * timeout, so that small differences do not count. */
 static uint64_t slowness(const struct raft *r, const struct progress *p)
 {
-    return (time_to_store(r, p) + time_for_rest(r, p)) / (r->config.election_timeout_ms / 4 + 1);
+    return (time_to_store(r, p) + catch_up_time(r, p)) / (r->config.election_timeout_ms / 4 + 1);
 }
 
 void raft_set_host(struct raft *r, raft_id id, struct successor_host host)
@@ -149,7 +149,7 @@ void raft_set_damaged(struct raft *r, raft_id id, bool is_damaged)
     }
 }
 
-static struct successor facts_of(const struct raft *r, const struct transfer *t,
+static struct successor successor_facts(const struct raft *r, const struct transfer *t,
                                  const struct progress *p)
 {
     struct raft_reason why;
@@ -159,10 +159,10 @@ static struct successor facts_of(const struct raft *r, const struct transfer *t,
                               .has_space = p->disk != RAFT_LOW,
                               .is_damaged = p->is_damaged,
                               .host = p->host,
-                              .reach = reach_of(r, p->id),
-                              .has_declined = has_failed(r, p->id),
-                              .strands = reach_strands(r, p->id),
-                              .has_asked = p->id == t->asker,
+                              .reachable_voters = reach_voter_count(r, p->id),
+                              .has_declined = failed_to_take_over(r, p->id),
+                              .cut_off_weight = reach_cut_off_weight(r, p->id),
+                              .is_requester = p->id == t->asker,
                               .slowness = slowness(r, p),
                               .match = p->match};
 }
@@ -178,7 +178,7 @@ static bool is_listed(const raft_id ids[RAFT_VOTERS_MAX], raft_id id)
 }
 
 /* Returns true if the handover `t` allows this voter as a target and has not tried it yet. */
-static bool is_left(const struct transfer *t, const struct progress *p)
+static bool is_untried_target(const struct transfer *t, const struct progress *p)
 {
     return p->id != t->target && !is_listed(t->tried, p->id) &&
            (!t->among[0] || is_listed(t->among, p->id));
@@ -190,18 +190,18 @@ int target_choose(const struct raft *r, const struct transfer *t, raft_id *out,
     const struct raft_membership *m = raft_in_force(r);
     struct successor voters[RAFT_VOTERS_MAX];
     uint32_t others = membership_voters(m) - 1, count = 0;
-    bool soon = is_young(r) && others > 0;
+    bool soon = is_new_leader(r) && others > 0;
     struct raft_reason silent, unable = {0};
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct progress *p = peers_find(r, m->members[i].id);
-        if (!p || m->members[i].role != RAFT_VOTER || !is_left(t, p)) {
+        if (!p || m->members[i].role != RAFT_VOTER || !is_untried_target(t, p)) {
             continue;
         }
         int silence = target_check_silence(r, p, &silent);
         soon = soon || silence == -RD_ENOT_READY;
         if (silence == 0 && check_ability(r, p, &unable) == 0) {
-            voters[count++] = facts_of(r, t, p);
+            voters[count++] = successor_facts(r, t, p);
         }
     }
     const struct successor *best = successor_choose(voters, count, r->had_application);
@@ -217,7 +217,7 @@ int target_choose(const struct raft *r, const struct transfer *t, raft_id *out,
         return raft_refuse(why, soon ? -RD_ENOT_READY : -RD_ENO_TARGET,
                            others ? "0 of # other voters were heard within # ms"
                                   : "there is no other voter to hand over to",
-                           others, target_window(r), 0);
+                           others, target_heard_window(r), 0);
     }
     *out = best->id;
     return 0;
@@ -228,7 +228,7 @@ bool target_is_quicker(const struct raft *r, const struct progress *next, const 
     if (slowness(r, next) >= slowness(r, p)) {
         return false;
     }
-    const struct successor both[] = {facts_of(r, &r->transfer, p), facts_of(r, &r->transfer, next)};
+    const struct successor both[] = {successor_facts(r, &r->transfer, p), successor_facts(r, &r->transfer, next)};
     return successor_choose(both, 2, r->had_application)->id == next->id;
 }
 
@@ -240,5 +240,5 @@ bool target_keeps_up(const struct raft *r, const struct progress *p)
 {
     mono_ms left = left_until(r, r->transfer.deadline) * 3 / 4;
 
-    return p->round_size > 0 && r->now - p->round_began <= left && time_for_rest(r, p) <= left;
+    return p->round_size > 0 && r->now - p->round_began <= left && catch_up_time(r, p) <= left;
 }

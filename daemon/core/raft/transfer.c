@@ -50,7 +50,7 @@ static mono_ms takeover_time(const struct raft *r, const struct progress *p)
 
 /* Enters a phase of the handover, and asserts its preconditions. All phase changes of a running
  * leader go through here. */
-static void enter(struct raft *r, enum transfer_phase phase)
+static void enter_phase(struct raft *r, enum transfer_phase phase)
 {
     struct transfer *t = &r->transfer;
     const enum transfer_phase before = t->phase;
@@ -82,10 +82,10 @@ static void enter(struct raft *r, enum transfer_phase phase)
     t->phase = phase;
 }
 
-void transfer_follow_clock(struct raft *r)
+void transfer_end_expired_wait(struct raft *r)
 {
     if (transfer_is_waiting(r->transfer.phase) && r->now >= r->transfer.waits_until) {
-        enter(r, TRANSFER_CATCH_UP);
+        enter_phase(r, TRANSFER_CATCH_UP);
     }
 }
 
@@ -119,14 +119,14 @@ static void wait_until(struct raft *r, mono_ms end)
     rd_assert(t->phase < TRANSFER_HOLD);
     t->waits_until = mono_later(r->now, end);
     t->deadline = t->waits_until + takeover_time(r, peers_find(r, t->target));
-    transfer_follow_clock(r);
+    transfer_end_expired_wait(r);
 }
 
 static void begin_wait(struct raft *r, uint32_t timeout_ms)
 {
     const mono_ms left = timeout_ms ? left_until(r, r->claim_issued_until) : 0;
 
-    enter(r, TRANSFER_WAIT);
+    enter_phase(r, TRANSFER_WAIT);
     r->transfer.claims_end = left ? r->claim_issued_until : 0;
     wait_until(r, r->now + left - min_u64(left, TRANSFER_LEAD_MS));
 }
@@ -158,7 +158,7 @@ static mono_ms resume_claims(struct raft *r, mono_ms end)
 
 /* Sets the end of the wait for the programs, according to the holders that are left. A holder
  * learns of the wait with its next renewal, and needs a moment to release its claim. */
-static void follow_holders(struct raft *r)
+static void update_stop_wait(struct raft *r)
 {
     const struct transfer *t = &r->transfer;
     const mono_ms end = t->stop_began + r->grace_ms + r->config.election_timeout_ms;
@@ -178,10 +178,10 @@ static bool begin_stop(struct raft *r)
     if (!r->grace_ms || r->now >= t->stop_by) {
         return false;
     }
-    enter(r, TRANSFER_STOP);
+    enter_phase(r, TRANSFER_STOP);
     t->stop_began = r->now;
     t->claims_end = t->claims_end ? t->claims_end : r->now;
-    follow_holders(r);
+    update_stop_wait(r);
     return true;
 }
 
@@ -191,14 +191,14 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
 {
     raft_id target = request->target;
     struct transfer t = {.is_named = target != 0,
-                         .pins = target != 0 && !request->no_pin,
+                         .pins_target = target != 0 && !request->no_pin,
                          .stop_by = UINT64_MAX,
                          .asker = request->asker};
     struct raft_reason why = {0};
     bool joins = r->transfer.phase && (target == 0 || target == r->transfer.target);
 
     memcpy(t.among, request->among, sizeof t.among);
-    int code = joins ? 0 : change_gate(r, &why);
+    int code = joins ? 0 : change_check_allowed(r, &why);
     if (code == 0 && !joins) {
         code = target ? target_check(r, target, &why) : target_choose(r, &t, &target, &why);
         /* Keep the leadership if no majority can write: this leader still serves reads and renews
@@ -215,7 +215,7 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
     }
     if (joins && t.is_named) {
         r->transfer.is_named = true;
-        r->transfer.pins |= t.pins;
+        r->transfer.pins_target |= t.pins_target;
     }
     r->fx->transfer_target = code ? 0 : r->transfer.target;
     effects_refuse(r, code, &why);
@@ -223,11 +223,11 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
 
 /* Starts an urgent handover. What this leader has sent is on other disks, and a voter that has all
  * of it can lead without waiting for an election timeout. Writes are refused meanwhile.
- * change_gate() is not needed, because the target is asked to stand only if its log has any
+ * change_check_allowed() is not needed, because the target is asked to stand only if its log has any
  * uncommitted change too. */
-bool transfer_give_way(struct raft *r, const char *reason, uint64_t number)
+bool transfer_start_urgent(struct raft *r, const char *reason, uint64_t number)
 {
-    mono_ms deadline = r->now + target_window(r);
+    mono_ms deadline = r->now + target_heard_window(r);
     struct transfer t = {.deadline = deadline};
     struct raft_reason why;
 
@@ -238,14 +238,14 @@ bool transfer_give_way(struct raft *r, const char *reason, uint64_t number)
         r->transfer = t;
     }
     if (r->transfer.phase != TRANSFER_SENT) {
-        enter(r, TRANSFER_HOLD);
+        enter_phase(r, TRANSFER_HOLD);
         r->transfer.deadline = mono_earlier(r->transfer.deadline, deadline);
     }
     effects_reason(r, reason, number);
     return true;
 }
 
-void transfer_stand_back(struct raft *r, const char *reason)
+void transfer_step_down(struct raft *r, const char *reason)
 {
     role_follow(r, r->term, 0, reason, r->now - r->commit_moved);
     r->election_deadline += STUCK_TIMEOUTS * (mono_ms)r->config.election_timeout_ms;
@@ -257,14 +257,14 @@ static void send_timeout_now(struct raft *r)
 {
     const struct progress *p = peers_find(r, r->transfer.target);
 
-    enter(r, TRANSFER_SENT); /* before sending: no lease and no claim from now on */
+    enter_phase(r, TRANSFER_SENT); /* before sending: no lease and no claim from now on */
     r->transfer.deadline = r->now + takeover_time(r, p);
     r->takeover_ms = 2 * (uint32_t)takeover_time(r, p);
     struct raft_msg *m = effects_message(r, RAFT_MSG_TIMEOUT_NOW, p->id);
     m->seq = r->transfer.seq = ++r->seq;
     m->stamp = r->now;
     m->session = p->session;
-    m->transfer = !r->transfer.pins;
+    m->transfer = !r->transfer.pins_target;
     m->index = r->log.last;
     m->log_term = rlog_last_term(&r->log);
     claims_hand_over(r, m);
@@ -272,7 +272,7 @@ static void send_timeout_now(struct raft *r)
 }
 
 /* Returns true if the target has all entries, and has not been sent TimeoutNow yet. */
-static bool is_ready(const struct raft *r, const struct progress *p)
+static bool target_is_ready(const struct raft *r, const struct progress *p)
 {
     return r->transfer.seq == 0 && p->match == r->log.last;
 }
@@ -287,15 +287,15 @@ static void advance_phase(struct raft *r, const struct progress *p)
     case TRANSFER_CATCH_UP:
         if (p->state == PROGRESS_REPLICATE && (p->next > r->log.last || target_keeps_up(r, p)) &&
             !begin_stop(r)) {
-            enter(r, TRANSFER_HOLD); /* about one round trip is left */
+            enter_phase(r, TRANSFER_HOLD); /* about one round trip is left */
         }
         break;
     case TRANSFER_STOP:
-        follow_holders(r);
+        update_stop_wait(r);
         break;
     case TRANSFER_HOLD:
     case TRANSFER_SENT:
-        if (is_ready(r, p)) {
+        if (target_is_ready(r, p)) {
             send_timeout_now(r);
         }
         break;
@@ -330,7 +330,7 @@ static const struct progress *next_target(const struct raft *r)
 
 /* Makes `p` the target of the handover. The phase stays the same, so a lease that has ended does
  * not come back. */
-static void turn_to(struct raft *r, const struct progress *p)
+static void switch_target(struct raft *r, const struct progress *p)
 {
     struct transfer *t = &r->transfer;
 
@@ -351,7 +351,7 @@ static void leave_slow_target(struct raft *r, const struct progress *p)
     const struct progress *next = p->match < r->log.last ? next_target(r) : NULL;
 
     if (next && target_is_quicker(r, next, p)) {
-        turn_to(r, next);
+        switch_target(r, next);
     }
 }
 
@@ -359,7 +359,7 @@ static void leave_slow_target(struct raft *r, const struct progress *p)
 
 /* Handles a failed target: tries the next voter, or ends the handover with `code` if there is
  * none. */
-static void fail(struct raft *r, int code, const struct raft_reason *why)
+static void fail_target(struct raft *r, int code, const struct raft_reason *why)
 {
     bool sent = r->transfer.phase == TRANSFER_SENT;
     const struct progress *next = next_target(r);
@@ -369,10 +369,10 @@ static void fail(struct raft *r, int code, const struct raft_reason *why)
         r->transfer_failed_at = r->now;
     }
     if (next) {
-        turn_to(r, next);
+        switch_target(r, next);
         return;
     }
-    enter(r, TRANSFER_NONE);
+    enter_phase(r, TRANSFER_NONE);
     effects_transfer_ended(r, code, why);
     /* this node could not save a new term, so the others have to elect a leader */
     if (r->disk_stalled) {
@@ -381,11 +381,11 @@ static void fail(struct raft *r, int code, const struct raft_reason *why)
         return;
     }
     if (stall_timed_out(r)) {
-        transfer_stand_back(r, "nothing was committed for # ms, no node took over");
+        transfer_step_down(r, "nothing was committed for # ms, no node took over");
         return;
     }
     if (sent) {
-        role_stand(r, "a handover failed, stands for a new term after term #", r->term);
+        role_campaign_now(r, "a handover failed, stands for a new term after term #", r->term);
     }
 }
 
@@ -406,21 +406,21 @@ void transfer_tick(struct raft *r)
     }
     const struct progress *p = peers_find(r, r->transfer.target);
     if (r->transfer.seq == 0 && target_check_silence(r, p, &why) == -RD_EUNREACHABLE) {
-        fail(r, -RD_EUNREACHABLE, &why);
+        fail_target(r, -RD_EUNREACHABLE, &why);
     } else if (r->now < r->transfer.deadline) {
         leave_slow_target(r, p);
-    } else if (is_ready(r, p)) { /* its answer came in this turn */
+    } else if (target_is_ready(r, p)) { /* its answer came in this turn */
         send_timeout_now(r);
     } else if (r->transfer.seq) {
         why = (struct raft_reason){.text = "@ did not take over within # ms",
                                    .numbers = {p->id, takeover_time(r, p)}};
-        fail(r, -RD_ETRANSFER_FAILED, &why);
+        fail_target(r, -RD_ETRANSFER_FAILED, &why);
     } else {
         why = (struct raft_reason){
             .text = r->disk_stalled ? "@ has # of # entries, and time was short"
                                     : "@ has # of # entries, and did not catch up in time",
             .numbers = {p->id, p->match, r->log.last}};
-        fail(r, -RD_ENOT_CAUGHT_UP, &why);
+        fail_target(r, -RD_ENOT_CAUGHT_UP, &why);
     }
 }
 
@@ -435,12 +435,12 @@ void transfer_on_reply(struct raft *r, const struct raft_msg *m)
     if (m->hint < RAFT_DECLINE_COUNT && decline_texts[m->hint]) {
         why.text = decline_texts[m->hint];
     }
-    fail(r, -RD_ETRANSFER_FAILED, &why);
+    fail_target(r, -RD_ETRANSFER_FAILED, &why);
 }
 
 /* ---- The target ---- */
 
-static enum raft_decline declines(const struct raft *r, const struct raft_msg *m)
+static enum raft_decline decline_reason(const struct raft *r, const struct raft_msg *m)
 {
     if (!raft_is_voter(r) || r->removed) {
         return RAFT_DECLINE_NO_VOTER;
@@ -461,7 +461,7 @@ void transfer_on_timeout_now(struct raft *r, const struct raft_msg *m)
         return; /* not from the leader of this term */
     }
     claims_receive(r, m); /* even if this node declines */
-    enum raft_decline decline = declines(r, m);
+    enum raft_decline decline = decline_reason(r, m);
     struct raft_msg *reply = effects_message(r, RAFT_MSG_TIMEOUT_NOW_REPLY, m->from);
     reply->seq = m->seq;
     reply->stamp = m->stamp;
@@ -472,6 +472,6 @@ void transfer_on_timeout_now(struct raft *r, const struct raft_msg *m)
     reply->hint = decline;
     effects_send(r, !save_hard_is_durable(r));
     if (decline == RAFT_DECLINE_NONE) {
-        role_stand(r, "@ hands over to this node", m->from);
+        role_campaign_now(r, "@ hands over to this node", m->from);
     }
 }

@@ -114,7 +114,7 @@ static inline bool raft_can_write(enum raft_ability ability)
 
 struct raft_tally { /* counts of voters by their ability */
     uint32_t reachable;
-    uint32_t able;  /* those for which raft_can_write() holds */
+    uint32_t writable;  /* those for which raft_can_write() holds */
     uint32_t healthy; /* fully healthy; only these count as a reserve for a failure */
 };
 void raft_tally_add(struct raft_tally *t, enum raft_ability ability);
@@ -126,7 +126,7 @@ enum raft_change_kind {
     RAFT_CHANGE_DEMOTE,  /* voter to learner, without automatic promotion */
     RAFT_CHANGE_REMOVE,
     RAFT_CHANGE_ADDRESS, /* new address; a member that had it gets the old one in exchange */
-    RAFT_CHANGE_TAKE_UP, /* an invitation gets a store, and is a member from then on */
+    RAFT_CHANGE_ACCEPT_INVITE, /* an invitation gets a store, and is a member from then on */
     RAFT_CHANGE_COUNT,
 };
 
@@ -234,13 +234,13 @@ struct raft_msg {
     uint64_t offset; /* bytes of the snapshot before this piece, or received */
     bool done;
     bool reject;
-    bool behind; /* local only: this message must not overtake earlier ones */
+    bool keep_order; /* local only: this message must not overtake earlier ones */
     /* The leader asked for this election: voters ignore the lease (thesis 4.2.3). In TIMEOUT_NOW:
      * the leader has chosen the receiver, and no request has named it. */
     bool transfer;
     /* reason for the handover that caused a TIMEOUT_NOW or VOTE; the core ignores it */
     uint32_t handover_reason;
-    uint32_t subject; /* what that reason refers to: a hash of an application's name, or 0 */
+    uint32_t reason_subject; /* what that reason refers to: a hash of an application's name, or 0 */
     uint32_t moves;   /* TIMEOUT_NOW: consecutive moves, for the back-off; the core ignores it */
     uint32_t hold_ms; /* earlier claims may be valid for this long on the receiver's clock */
     struct raft_entry *entries; /* owned, with one reference per payload; NULL when none */

@@ -10,14 +10,14 @@ struct state_kv answer_key(const struct state_answer *a, uint32_t number)
     return kv_view(a->keys[number].item);
 }
 
-/* Makes room for one more item like mem_grow(), for a list whose first ANSWER_FEW items are in the
+/* Makes room for one more item like mem_grow(), for a list whose first ANSWER_INLINE_MAX items are in the
  * inline array `few`. Returns the list's new address. */
 static void *grow(void *items, void *few, uint32_t count, uint32_t *capacity, size_t size)
 {
     if (*capacity) {
         return mem_grow(items, count, capacity, size);
     }
-    if (count < ANSWER_FEW) {
+    if (count < ANSWER_INLINE_MAX) {
         return few;
     }
     return memcpy(mem_grow(NULL, count, capacity, size), few, count * size);
@@ -25,8 +25,8 @@ static void *grow(void *items, void *few, uint32_t count, uint32_t *capacity, si
 
 void answer_add_key(struct state_answer *a, struct kv_item *item)
 {
-    if (a && !kv_is_own(item)) {
-        a->keys = grow(a->keys, a->few_keys, a->keys_count, &a->keys_capacity, sizeof *a->keys);
+    if (a && !kv_is_internal(item)) {
+        a->keys = grow(a->keys, a->inline_keys, a->keys_count, &a->keys_capacity, sizeof *a->keys);
         a->keys[a->keys_count++].item = kv_ref(item);
     }
 }
@@ -51,7 +51,7 @@ void answer_add_step(struct state_answer *a, struct answer_step step)
         step.first = keys_of_steps(a);
         step.keys = a->keys_count - step.first;
         a->steps =
-            grow(a->steps, a->few_steps, a->steps_count, &a->steps_capacity, sizeof *a->steps);
+            grow(a->steps, a->inline_steps, a->steps_count, &a->steps_capacity, sizeof *a->steps);
         a->steps[a->steps_count++] = step;
     }
 }

@@ -25,7 +25,7 @@ struct answer_key {
     struct kv_item *item;
 };
 
-enum { ANSWER_FEW = 2 };
+enum { ANSWER_INLINE_MAX = 2 };
 
 struct state_answer { /* all zeros if empty; must not be moved once it has content */
     struct answer_step *steps;
@@ -33,8 +33,8 @@ struct state_answer { /* all zeros if empty; must not be moved once it has conte
     struct answer_key *keys;
     uint32_t keys_count, keys_capacity;
     /* inline storage, so that most answers need no allocation */
-    struct answer_step few_steps[ANSWER_FEW];
-    struct answer_key few_keys[ANSWER_FEW];
+    struct answer_step inline_steps[ANSWER_INLINE_MAX];
+    struct answer_key inline_keys[ANSWER_INLINE_MAX];
 };
 
 struct state_kv answer_key(const struct state_answer *a, uint32_t number);

@@ -64,7 +64,7 @@ void audit_count(struct audit *a, const void *key, size_t key_size, const void *
 
     if (rows_parse_key(key, key_size, value, value_size, &kv) == 0) {
         a->keys += sign * kv_hash(&kv);
-        a->keys_count += own_is_key(kv.key, kv.key_size) ? 0 : sign;
+        a->keys_count += is_internal_key(kv.key, kv.key_size) ? 0 : sign;
     } else if (rows_parse_deleted(key, key_size, value, value_size, &kv) == 0) {
         a->deleted += sign * kv_hash(&kv);
     } else if (rows_parse_lease(key, key_size, value, value_size, &lease) == 0) {

@@ -5,7 +5,7 @@ const struct kv_item *change_key(const struct change *change)
     return change->after ? change->after : change->before;
 }
 
-struct kv_item *change_unknown(const uint8_t *key, uint16_t key_size)
+struct kv_item *change_unknown_version(const uint8_t *key, uint16_t key_size)
 {
     return kv_item_new(&(struct state_kv){.key = key, .key_size = key_size});
 }

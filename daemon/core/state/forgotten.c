@@ -23,7 +23,7 @@ bool forgotten_is_new(const struct state *s)
 
 /* Returns the oldest record if it has to be deleted to make room for a new one, and otherwise
  * NULL. */
-static const struct kv_item *find_surplus(const struct state *s)
+static const struct kv_item *find_record_to_drop(const struct state *s)
 {
     const struct kv_item *oldest = NULL;
     uint32_t count = 0;
@@ -38,7 +38,7 @@ static const struct kv_item *find_surplus(const struct state *s)
 void forgotten_put(const struct state *s, struct cursor name, struct buf *memory,
                    struct state_txn *txn)
 {
-    const struct kv_item *surplus = forgotten_at(s, name) ? NULL : find_surplus(s);
+    const struct kv_item *surplus = forgotten_at(s, name) ? NULL : find_record_to_drop(s);
 
     if (surplus) {
         txn->ops[txn->ops_count++] = (struct state_op){

@@ -29,7 +29,7 @@ static void drop_first(struct history *h)
         kv_prefetch(history_at(h, h->first + PREFETCH_AHEAD)->after);
     }
     h->bytes -= change_cost(change);
-    h->unselected += change_cost(change);
+    h->bytes_since_selection += change_cost(change);
     remains_add(&h->remains, change);
     h->first++;
 }
@@ -53,7 +53,7 @@ void history_set_summary(struct history *h, struct summary summary)
     summary_done(&h->earlier);
     h->dropped = summary;
     h->earlier = summary_copy(&summary);
-    h->noted = h->first;
+    h->summarized_end = h->first;
 }
 
 static void grow(struct history *h)
@@ -71,8 +71,8 @@ static void grow(struct history *h)
 
 void history_add(struct history *h, const struct change *change)
 {
-    for (; h->noted < h->end && change->revision > h->newest; h->noted++) {
-        change_summarize(history_at(h, h->noted), &h->earlier);
+    for (; h->summarized_end < h->end && change->revision > h->newest; h->summarized_end++) {
+        change_summarize(history_at(h, h->summarized_end), &h->earlier);
     }
     if (h->end - h->first == h->capacity) {
         grow(h);
@@ -90,12 +90,12 @@ void history_drop_before(struct history *h, uint64_t revision)
         change_summarize(history_at(h, h->first), &h->dropped);
         drop_first(h);
     }
-    if (h->unselected > UNSELECTED_MAX) {
+    if (h->bytes_since_selection > UNSELECTED_MAX) {
         const struct remains selected = history_remains(h, &h->dropped, h->oldest);
 
         remains_done(&h->remains);
         h->remains = selected;
-        h->unselected = 0;
+        h->bytes_since_selection = 0;
     }
 }
 
@@ -106,7 +106,7 @@ void history_trim(struct history *h, uint64_t bytes_max)
     }
 }
 
-uint32_t history_shed(struct history *h, uint32_t count)
+uint32_t history_free_some(struct history *h, uint32_t count)
 {
     count = (uint32_t)min_u64(count, h->end - h->first);
     h->oldest = h->newest ? h->newest + 1 : 0;
@@ -161,7 +161,7 @@ static const struct change *change_of(const struct history *h, const struct drop
     return change->revision == c->revision ? change : NULL;
 }
 
-static struct dropped_revision candidate_of(const struct history *h, uint64_t revision)
+static struct dropped_revision dropped_revision_of(const struct history *h, uint64_t revision)
 {
     struct dropped_revision c = {.revision = revision,
                           .first = revision < h->oldest ? remains_seek(&h->remains, revision)
@@ -202,20 +202,20 @@ static bool is_replaced(const struct change *change, const struct summary *summa
 {
     const struct span key = {.key = change->after->key, .key_size = change->after->key_size};
 
-    return !summary_is_quiet(summary, &key, change->revision + 1);
+    return !summary_is_unchanged_since(summary, &key, change->revision + 1);
 }
 
 static struct kv_item *keep_version(struct kv_item *item, bool is_kept)
 {
     return is_kept || !item || item->version == 0 ? kv_ref(item)
-                                                  : change_unknown(item->key, item->key_size);
+                                                  : change_unknown_version(item->key, item->key_size);
 }
 
 /* Adds the changes of revision `c` to the remains, with their previous values if `bytes` covers
  * them. A new version is kept only while the state or the history also has it: until then it costs
  * no memory, and afterwards no watch can use it. If the revision has only one change, the summary
  * names that change, so no search is needed. */
-static void keep(struct remains *r, const struct history *h, const struct summary *summary,
+static void keep_revision(struct remains *r, const struct history *h, const struct summary *summary,
                  const struct dropped_revision *c, uint32_t bytes)
 {
     for (uint32_t i = 0; i < c->count && bytes > 0; i++) {
@@ -239,13 +239,13 @@ struct remains history_remains(const struct history *h, const struct summary *su
 
     for (uint32_t i = 0; i < named && revisions[i] < oldest; i++) {
         if (revisions[i] >= h->compacted && (i == 0 || revisions[i] != revisions[i - 1])) {
-            all[count++] = candidate_of(h, revisions[i]);
+            all[count++] = dropped_revision_of(h, revisions[i]);
         }
     }
     const uint32_t share = share_of_each(all, count);
 
     for (uint32_t i = 0; i < count; i++) {
-        keep(&r, h, summary, &all[i], bytes_kept(&all[i], share));
+        keep_revision(&r, h, summary, &all[i], bytes_kept(&all[i], share));
     }
     mem_free(all);
     return r;

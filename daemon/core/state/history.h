@@ -21,9 +21,9 @@ struct history {
     struct summary dropped; /* summary of the changes before `oldest` */
     /* summary of those before `newest`, for a state that is rebuilt from its rows */
     struct summary earlier;
-    uint64_t noted;         /* the number of the first change that `earlier` lacks */
+    uint64_t summarized_end;         /* the number of the first change that `earlier` lacks */
     struct remains remains; /* collects dropped changes, until history_remains() thins them out */
-    uint64_t unselected;    /* bytes dropped since the remains were last thinned out */
+    uint64_t bytes_since_selection;    /* bytes dropped since the remains were last thinned out */
 };
 
 /* Empties the history and frees its memory. The history then begins with this revision. */
@@ -40,7 +40,7 @@ void history_trim(struct history *h, uint64_t bytes_max);
 /* Frees up to `count` changes, including those of the newest revision, and returns how many it has
  * freed. After the first call, the history has no valid revision, and can only be used for
  * watch_set_move(). */
-uint32_t history_shed(struct history *h, uint32_t count);
+uint32_t history_free_some(struct history *h, uint32_t count);
 const struct change *history_at(const struct history *h, uint64_t number);
 /* Returns the number of the first change with this revision or a later one, or `h->end` if there is
  * none. */

@@ -17,7 +17,7 @@ struct image *image_new(const struct state *s, uint64_t *digest)
     struct image *image = mem_zalloc(sizeof *image);
     struct state without_requests = *s;
 
-    rd_assert(!s->is_shed);
+    rd_assert(!s->is_being_freed);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     image->keys = mem_alloc((s->map.count + 1) * sizeof *image->keys);
     for (struct kv_item *item = kv_lower_bound(&s->map, NULL, 0); item; item = kv_next(item)) {

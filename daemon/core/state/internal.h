@@ -31,8 +31,8 @@ struct state {
     uint64_t history_bytes_max;
     struct watch_set *watches;
     struct txn_run *run;
-    bool is_shed;
-    struct kv_item *next_to_shed; /* NULL once state_shed() has examined all keys */
+    bool is_being_freed;
+    struct kv_item *next_to_free; /* NULL once state_free_some() has examined all keys */
     struct { /* while rows are loaded: the keys with the highest mod_revision */
         struct kv_item **items;
         uint32_t count, capacity;

@@ -13,9 +13,9 @@ static const uint64_t KEY_SEED = 0x6b65792d726f7731U; /* never change it: the di
 
 /* ---- Items ---- */
 
-bool kv_is_own(const struct kv_item *item)
+bool kv_is_internal(const struct kv_item *item)
 {
-    return own_is_key(item->key, item->key_size);
+    return is_internal_key(item->key, item->key_size);
 }
 
 const uint8_t *kv_value(const struct kv_item *item)
@@ -211,19 +211,19 @@ struct kv_item *kv_next(struct kv_item *item)
     return RB_NEXT(kv_tree, , item);
 }
 
-static struct kv_item *if_in(struct kv_item *item, const struct span *span)
+static struct kv_item *if_in_span(struct kv_item *item, const struct span *span)
 {
     return item && span_has(span, item->key, item->key_size) ? item : NULL;
 }
 
 struct kv_item *kv_first_in(const struct kv_map *m, const struct span *span)
 {
-    return if_in(kv_lower_bound(m, span->key, span->key_size), span);
+    return if_in_span(kv_lower_bound(m, span->key, span->key_size), span);
 }
 
 struct kv_item *kv_next_in(struct kv_item *item, const struct span *span)
 {
-    return span->end_size ? if_in(kv_next(item), span) : NULL;
+    return span->end_size ? if_in_span(kv_next(item), span) : NULL;
 }
 
 static bool is_below_end(const struct kv_item *item, const struct span *span)
@@ -240,12 +240,12 @@ struct kv_item *kv_last_in(const struct kv_map *m, const struct span *span)
         found = is_below_end(item, span) ? item : found;
         item = found == item ? RB_RIGHT(item, link) : RB_LEFT(item, link);
     }
-    return if_in(found, span);
+    return if_in_span(found, span);
 }
 
 struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span)
 {
-    return if_in(RB_PREV(kv_tree, , item), span);
+    return if_in_span(RB_PREV(kv_tree, , item), span);
 }
 
 /* Returns the number of keys in a span and their lowest create revision, in O(log n). From the
@@ -255,7 +255,7 @@ static struct subtree_sum sum_in(const struct kv_map *m, const struct span *span
 {
     struct kv_item *top = RB_ROOT(&m->tree);
 
-    while (top && !if_in(top, span)) {
+    while (top && !if_in_span(top, span)) {
         top = is_below_end(top, span) ? RB_RIGHT(top, link) : RB_LEFT(top, link);
     }
     struct subtree_sum sum = top ? sum_with(NO_KEYS, top, NULL) : NO_KEYS;
@@ -264,13 +264,13 @@ static struct subtree_sum sum_in(const struct kv_map *m, const struct span *span
         return sum;
     }
     for (struct kv_item *item = RB_LEFT(top, link); item;) {
-        bool is_in = if_in(item, span);
+        bool is_in = if_in_span(item, span);
 
         sum = is_in ? sum_with(sum, item, RB_RIGHT(item, link)) : sum;
         item = is_in ? RB_LEFT(item, link) : RB_RIGHT(item, link);
     }
     for (struct kv_item *item = RB_RIGHT(top, link); item;) {
-        bool is_in = if_in(item, span);
+        bool is_in = if_in_span(item, span);
 
         sum = is_in ? sum_with(sum, item, RB_LEFT(item, link)) : sum;
         item = is_in ? RB_RIGHT(item, link) : RB_LEFT(item, link);
@@ -283,10 +283,10 @@ uint64_t kv_count_in(const struct kv_map *m, const struct span *span)
     return sum_in(m, span).count;
 }
 
-uint64_t kv_count_own(const struct kv_map *m, const struct span *span)
+uint64_t kv_count_internal(const struct kv_map *m, const struct span *span)
 {
     uint8_t end[STATE_KEY_MAX];
-    struct span own = span_of_prefix((const uint8_t *)OWN_PREFIX, sizeof OWN_PREFIX - 1, end);
+    struct span own = span_of_prefix((const uint8_t *)INTERNAL_PREFIX, sizeof INTERNAL_PREFIX - 1, end);
 
     if (span && !span_has(span, own.key, own.key_size)) {
         return 0; /* no client's span may begin among the internal keys */
@@ -361,7 +361,7 @@ struct kv_item *kv_next_leased(struct kv_item *item)
 
 /* Puts `item` in the place of `old` in the tree. Their keys and create revisions are equal, so no
  * search, rebalancing or new sums are needed. */
-static void take_place(struct kv_tree *tree, const struct kv_item *old, struct kv_item *item)
+static void replace_in_tree(struct kv_tree *tree, const struct kv_item *old, struct kv_item *item)
 {
     struct kv_item *parent = RB_PARENT(old, link);
 
@@ -400,7 +400,7 @@ static void insert(struct kv_tree *tree, struct kv_item *item)
 
 /* Removes an item from the tree, and updates the subtree sums. If the item has two children, its
  * successor moves into its place, so the update starts where the successor was. */
-static void take_out(struct kv_tree *tree, struct kv_item *item)
+static void remove_from_tree(struct kv_tree *tree, struct kv_item *item)
 {
     struct kv_item *gap = RB_LEFT(item, link) && RB_RIGHT(item, link) ? kv_next(item) : item;
     struct kv_item *above = RB_PARENT(gap, link) == item ? gap : RB_PARENT(gap, link);
@@ -412,9 +412,9 @@ static void take_out(struct kv_tree *tree, struct kv_item *item)
 void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item)
 {
     if (old && item) {
-        take_place(&m->tree, old, item);
+        replace_in_tree(&m->tree, old, item);
     } else if (old) {
-        take_out(&m->tree, old);
+        remove_from_tree(&m->tree, old);
         m->count--;
     } else {
         rd_assert(item != NULL);
@@ -433,9 +433,9 @@ void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item)
     m->bytes += kv_cost(item) - kv_cost(old);
 }
 
-void kv_shed(struct kv_map *m, struct kv_item *item)
+void kv_discard(struct kv_map *m, struct kv_item *item)
 {
-    take_out(&m->tree, item);
+    remove_from_tree(&m->tree, item);
     if (item->lease) {
         RB_REMOVE(kv_leased, &m->leased, item);
     }

@@ -32,7 +32,7 @@ struct kv_item *kv_item_new(const struct state_kv *kv); /* copies `kv`; returns 
 struct kv_item *kv_ref(struct kv_item *item);           /* NULL returns NULL */
 void kv_unref(struct kv_item *item);                    /* NULL is allowed */
 void kv_prefetch(const struct kv_item *item); /* prepares for kv_unref(); NULL is allowed */
-bool kv_is_own(const struct kv_item *item);   /* true for an internal key (own.h) */
+bool kv_is_internal(const struct kv_item *item);   /* true for an internal key (own.h) */
 const uint8_t *kv_value(const struct kv_item *item);
 struct state_kv kv_view(const struct kv_item *item);
 uint64_t kv_cost(const struct kv_item *item); /* its part of kv_map.bytes; NULL: 0 */
@@ -74,7 +74,7 @@ struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span);
 struct kv_item *kv_oldest_in(const struct kv_map *m, const struct span *span);
 uint64_t kv_count_in(const struct kv_map *m, const struct span *span);
 /* counts internal keys (own.h); `span` may be NULL */
-uint64_t kv_count_own(const struct kv_map *m, const struct span *span);
+uint64_t kv_count_internal(const struct kv_map *m, const struct span *span);
 
 /* Replaces one version of a key by another. `old` is NULL for a new key, and `item` is NULL for a
  * deletion. The map takes the caller's reference to `item`, and gives the caller its reference to
@@ -83,7 +83,7 @@ void kv_replace(struct kv_map *m, struct kv_item *old, struct kv_item *item);
 
 /* Removes and releases an item without updating `count`, `bytes` and `digest`. The item must not be
  * a lock candidate's key. */
-void kv_shed(struct kv_map *m, struct kv_item *item);
+void kv_discard(struct kv_map *m, struct kv_item *item);
 
 /* Adds a copy of `kv` to the map. Returns 0, or -RD_ECORRUPT if the key already exists. */
 int kv_restore(struct kv_map *m, const struct state_kv *kv);

@@ -86,7 +86,7 @@ static struct indexed_queue *queue_of(const struct queue_index *set, const struc
 }
 
 /* Returns the queue's entry for a candidate, which has to be in that queue. */
-static struct queue_entry *place_of(struct indexed_queue *queue, const struct kv_item *candidate)
+static struct queue_entry *entry_of(struct indexed_queue *queue, const struct kv_item *candidate)
 {
     rd_assert(queue != NULL);
     struct queue_entry wanted = {.item = candidate};
@@ -121,7 +121,7 @@ void queue_index_remove(struct queue_index *set, const struct kv_item *item)
     }
     struct indexed_queue *queue = queue_of(set, item);
 
-    mem_free(RB_REMOVE(place_tree, &queue->places, place_of(queue, item)));
+    mem_free(RB_REMOVE(place_tree, &queue->places, entry_of(queue, item)));
     if (--queue->length > 0) {
         queue->name = RB_ROOT(&queue->places)->item->key;
     } else {
@@ -149,7 +149,7 @@ const struct kv_item *queue_index_neighbour(const struct queue_index *set, const
                                      bool is_ahead)
 {
     rd_assert(item != NULL);
-    struct queue_entry *own = place_of(queue_of(set, item), item);
+    struct queue_entry *own = entry_of(queue_of(set, item), item);
     const struct queue_entry *next = is_ahead ? RB_PREV(place_tree, , own) : RB_NEXT(place_tree, , own);
 
     return next ? next->item : NULL;

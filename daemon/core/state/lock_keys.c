@@ -2,10 +2,10 @@
 
 #include "core/state/own.h"
 
-enum { PREFIX_MAX = sizeof OWN_PREFIX "forgot-" - 1 };
+enum { PREFIX_MAX = sizeof INTERNAL_PREFIX "forgot-" - 1 };
 static_assert(PREFIX_MAX + STATE_NAME_MAX <= STATE_SHORT_KEY_MAX, "each lock can have these keys");
 
-#define PREFIX(word) {OWN_PREFIX word, sizeof OWN_PREFIX word - 1}
+#define PREFIX(word) {INTERNAL_PREFIX word, sizeof INTERNAL_PREFIX word - 1}
 
 static const struct prefix {
     uint8_t bytes[PREFIX_MAX + 1];

@@ -11,7 +11,7 @@
 #include "core/state/internal.h"
 #include "core/state/own.h"
 
-static const char prefix[] = OWN_PREFIX "note-";
+static const char prefix[] = INTERNAL_PREFIX "note-";
 
 /* Appends the key of a status record, or a prefix of such keys if the name is empty or the lease is
  * 0. The key does not end with the lease id, so that it cannot be taken for a lock candidate's
@@ -40,12 +40,12 @@ static struct status_record decode(const struct kv_item *item)
     struct status_record n = {.lease = item->lease, .flags = cursor_u32(&at)};
 
     n.member = cursor_u32(&at);
-    n.setup = cursor_u64(&at);
+    n.setup_hash = cursor_u64(&at);
     n.name = part_of(&at, cursor_u16(&at));
     n.why = part_of(&at, cursor_u8(&at));
     n.units = part_of(&at, cursor_u16(&at));
     n.confirmed = cursor_u64(&at);
-    n.parts = part_of(&at, cursor_u16(&at));
+    n.setup_parts = part_of(&at, cursor_u16(&at));
     n.facts = part_of(&at, cursor_u16(&at));
     n.public_why = part_of(&at, cursor_u16(&at));
     return n;
@@ -93,7 +93,7 @@ static void put_part(struct cursor part, struct buf *out)
 
 static void put_optional_fields(const struct status_record *n, struct buf *out)
 {
-    const struct cursor last[] = {n->parts, n->facts, n->public_why};
+    const struct cursor last[] = {n->setup_parts, n->facts, n->public_why};
     size_t count = sizeof last / sizeof *last;
 
     while (count && !last[count - 1].left) {
@@ -117,7 +117,7 @@ void status_record_put(const struct state *s, const struct status_record *n, str
     const size_t key_size = memory->size;
     buf_put_u32(memory, n->flags);
     buf_put_u32(memory, n->member);
-    buf_put_u64(memory, n->setup);
+    buf_put_u64(memory, n->setup_hash);
     put_part(n->name, memory);
     buf_put_u8(memory, (uint8_t)n->why.left);
     buf_put(memory, n->why.data, n->why.left);
@@ -155,8 +155,8 @@ static struct cursor units_among(struct cursor parts)
  * truncated or missing. */
 bool status_record_same_setup(const struct status_record *a, const struct status_record *b)
 {
-    const struct cursor x = units_among(a->parts), y = units_among(b->parts);
+    const struct cursor x = units_among(a->setup_parts), y = units_among(b->setup_parts);
     const size_t size = x.left < y.left ? x.left : y.left;
 
-    return a->setup == b->setup && (size == 0 || memcmp(x.data, y.data, size) == 0);
+    return a->setup_hash == b->setup_hash && (size == 0 || memcmp(x.data, y.data, size) == 0);
 }

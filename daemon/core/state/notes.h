@@ -45,14 +45,14 @@ struct status_record {
     uint64_t lease;
     uint32_t flags; /* enum status_record_flag; 0 if there is no record */
     uint32_t member;
-    uint64_t setup;     /* a hash of its addresses and units; 0: it has none */
+    uint64_t setup_hash;     /* a hash of its addresses and units; 0: it has none */
     uint64_t confirmed; /* with CANDIDATE_RETESTS, the last choice that it has confirmed; 0: none */
     struct cursor name;
     struct cursor why; /* why it does not or could not work: printable UTF-8 */
     /* `why` may quote a script, so unprivileged users get this text instead. It may be missing. */
     struct cursor public_why;
     struct cursor units; /* the names of its systemd units, separated by blanks: printable UTF-8 */
-    struct cursor parts; /* the text that `setup` is a hash of, in the same form; may be empty */
+    struct cursor setup_parts; /* the text that `setup_hash` is a hash of, in the same form; may be empty */
     struct cursor facts; /* its encoded `struct instance_facts`; may be empty */
 };
 

@@ -62,7 +62,7 @@ bool permit_find(const struct state *s, struct permit *out)
            permit_decode(kv.value, kv.value_size, out);
 }
 
-bool permit_names(const struct permit *p, uint64_t member, const char *store)
+bool permit_is_for_member(const struct permit *p, uint64_t member, const char *store)
 {
     return p->member == member && (!store || strcmp(p->store, store) == 0);
 }
@@ -72,7 +72,7 @@ uint64_t permit_age_ms(const struct permit *p, uint64_t now_ms)
     return now_ms > p->since_ms ? now_ms - p->since_ms : 0;
 }
 
-uint32_t permit_cut(const struct span *span, struct span parts[2])
+uint32_t permit_split_span(const struct span *span, struct span parts[2])
 {
     static const uint8_t key[] = PERMIT_KEY; /* with its NUL, it is the next key */
     const uint16_t size = sizeof key - 1;
@@ -92,6 +92,6 @@ void permit_drop(struct state *s, struct state_rows *rows)
                                   .key_size = sizeof PERMIT_KEY - 1};
 
     if (permit_find(s, &(struct permit){0})) {
-        state_amend(s, &drop, rows);
+        state_write_without_entry(s, &drop, rows);
     }
 }

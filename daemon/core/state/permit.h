@@ -27,13 +27,13 @@ bool permit_find(const struct state *s, struct permit *out);
 
 /* Returns true if the permit names this member and store. `store` is NULL if the membership has no
  * store id for the member. A permit that names no current member is void. */
-bool permit_names(const struct permit *p, uint64_t member, const char *store);
+bool permit_is_for_member(const struct permit *p, uint64_t member, const char *store);
 uint64_t permit_age_ms(const struct permit *p, uint64_t now_ms);
 
 /* Splits a span into its parts below and above the permit key, so that deleting a range spares the
  * permit. Returns the number of parts, or 0 if the span needs no split. A span that begins with the
  * permit key means to include it, and is not split. */
-uint32_t permit_cut(const struct span *span, struct span parts[2]);
+uint32_t permit_split_span(const struct span *span, struct span parts[2]);
 
 /* Deletes the permit without a log entry, for `restore` and `recover`. `rows` may be NULL. */
 void permit_drop(struct state *s, struct state_rows *rows);

@@ -58,7 +58,7 @@ static int compare(struct txn_run *r, const struct state_compare *c, uint64_t *a
 /* Evaluates the compares of a transaction into `*succeeded`, and continues the walk with the branch
  * that they select. Returns 0, or a negative code if a limit is exceeded, or if the outermost
  * transaction fails and has no else branch. */
-static int choose(struct txn_run *r, const struct state_txn *txn, bool *succeeded)
+static int choose_branch(struct txn_run *r, const struct state_txn *txn, bool *succeeded)
 {
     uint64_t actual = 0;
     int code = 0;
@@ -78,7 +78,7 @@ static int enter(struct txn_run *r, const void *data, size_t size, bool *succeed
 {
     const struct state_txn *txn;
 
-    return walk_enter(&r->walk, data, size, &txn) ? -RD_EINVALID : choose(r, txn, succeeded);
+    return walk_enter(&r->walk, data, size, &txn) ? -RD_EINVALID : choose_branch(r, txn, succeeded);
 }
 
 /* Validates the whole transaction, and enters its outermost level. An entry of version 1 cannot be
@@ -93,7 +93,7 @@ static int enter_outermost(struct txn_run *r, const void *txn, size_t size)
     if (walk_inspect(&r->walk, txn, size, &effects) || (!r->is_entry && effects.writes)) {
         return -RD_EINVALID;
     }
-    return choose(r, walk_again(&r->walk), &r->result->succeeded);
+    return choose_branch(r, walk_again(&r->walk), &r->result->succeeded);
 }
 
 int plan_make(struct txn_run *r, const void *txn, size_t size)

@@ -14,7 +14,7 @@ enum { PREFETCH_AHEAD = 8 }; /* changes to prefetch, because their keys are scat
 
 /* Counts keys that a read without a log entry visits but does not return; STATE_EXAMINED_PASSED of
  * them count as one examined key. Returns 0 or -RD_ETOO_LARGE. */
-static int pass(struct txn_run *r, uint32_t keys)
+static int count_skipped_keys(struct txn_run *r, uint32_t keys)
 {
     uint32_t all = r->passed + (r->is_entry ? 0 : keys);
 
@@ -72,7 +72,7 @@ static int sort_first(struct txn_run *r, const struct state_op *op, struct answe
         if (is_before(op, key.item, keys[0].item)) {
             keys[i] = keys[0];
             sift(op, keys, min_u32(i, wanted), 0, key);
-            code = pass(r, i < wanted ? 0 : STATE_EXAMINED_PASSED - 1); /* the rest of its cost */
+            code = count_skipped_keys(r, i < wanted ? 0 : STATE_EXAMINED_PASSED - 1); /* the rest of its cost */
         }
     }
     return code;
@@ -96,7 +96,7 @@ static bool is_within_limit(const struct txn_run *r, const struct state_op *op,
     return is_within(keys_found(r) - step->first, 0, op->query.limit);
 }
 
-static int consider(struct txn_run *r, const struct state_op *op, struct kv_item *item,
+static int consider_item(struct txn_run *r, const struct state_op *op, struct kv_item *item,
                     const struct answer_step *step, uint64_t cost_in_entry)
 {
     const struct state_query *q = &op->query;
@@ -112,7 +112,7 @@ static int consider(struct txn_run *r, const struct state_op *op, struct kv_item
     uint64_t cost = r->is_entry ? cost_in_entry : is_chosen;
     int code = run_examine(r, cost + sorted_bytes / STATE_EXAMINED_BYTES);
 
-    return code ? code : pass(r, !is_chosen);
+    return code ? code : count_skipped_keys(r, !is_chosen);
 }
 
 /* For a read at an earlier revision: offers the version that this later change has replaced to the
@@ -125,13 +125,13 @@ static int consider_replaced(struct txn_run *r, const struct state_op *op, const
     if (!span_has(&SPAN_OF(op), item->key, item->key_size)) {
         return 0;
     }
-    if (!kv_is_own(item)) {
+    if (!kv_is_internal(item)) {
         step->count = step->count + (change->before != NULL) - (change->after != NULL);
     }
     bool existed = change->before && span_has(page, item->key, item->key_size) &&
                    change->before->mod_revision <= op->query.revision;
 
-    return existed ? consider(r, op, change->before, step, 1) : 0;
+    return existed ? consider_item(r, op, change->before, step, 1) : 0;
 }
 
 /* For a read at an earlier revision: finds the versions that later changes have replaced, in the
@@ -193,7 +193,7 @@ static struct span page_of(const struct txn_run *r, const struct state_op *op)
     struct kv_item *item = kv_first_in(&r->state->map, &page);
 
     for (; item && existed <= q->limit; item = kv_next_in(item, &page)) {
-        existed += item->create_revision <= q->revision && !kv_is_own(item);
+        existed += item->create_revision <= q->revision && !kv_is_internal(item);
     }
     return item ? (struct span){page.key, item->key, page.key_size, item->key_size} : page;
 }
@@ -214,13 +214,13 @@ static int find_present(struct txn_run *r, const struct state_op *op, const stru
     }
     struct kv_item *oldest = wants_only_oldest(op) ? kv_oldest_in(map, page) : NULL;
 
-    if (oldest && !kv_is_own(oldest)) { /* if it has changed since, find_replaced() has found it */
-        return consider(r, op, oldest, step, 0);
+    if (oldest && !kv_is_internal(oldest)) { /* if it has changed since, find_replaced() has found it */
+        return consider_item(r, op, oldest, step, 0);
     }
     for (struct kv_item *item = is_backwards ? kv_last_in(map, page) : kv_first_in(map, page);
          item && code == 0 && (!is_by_key || is_within(keys_found(r) - first, 0, op->query.limit));
          item = is_backwards ? kv_previous_in(item, page) : kv_next_in(item, page)) {
-        code = consider(r, op, item, step, 0);
+        code = consider_item(r, op, item, step, 0);
     }
     return code;
 }
@@ -231,8 +231,8 @@ static int find_one(struct txn_run *r, const struct state_op *op, struct answer_
 {
     struct kv_item *item = kv_find(&r->state->map, op->key, op->key_size);
 
-    step->count = item && !kv_is_own(item);
-    return item ? consider(r, op, item, step, 0) : 0;
+    step->count = item && !kv_is_internal(item);
+    return item ? consider_item(r, op, item, step, 0) : 0;
 }
 
 int range_run(struct txn_run *r, const struct state_op *op, struct answer_step *step)
@@ -244,7 +244,7 @@ int range_run(struct txn_run *r, const struct state_op *op, struct answer_step *
     }
     uint64_t present = kv_count_in(&r->state->map, &SPAN_OF(op));
 
-    step->count = present - kv_count_own(&r->state->map, &SPAN_OF(op));
+    step->count = present - kv_count_internal(&r->state->map, &SPAN_OF(op));
     const struct span page = page_of(r, op);
     int code = op->query.revision ? find_replaced(r, op, &page, step) : 0;
     bool is_sorted = keys_found(r) == first && op->query.sort == STATE_BY_KEY;

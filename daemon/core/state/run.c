@@ -86,7 +86,7 @@ static int delete_from(struct txn_run *r, const struct state_op *op, struct kv_i
         struct kv_item *next =
             op->type == STATE_OP_REVOKE ? kv_next_leased(item) : kv_next_in(item, &SPAN_OF(op));
 
-        step->count += !kv_is_own(item);
+        step->count += !kv_is_internal(item);
         set_key(r, op, item, NULL);
         r->result->deleted++;
         code = run_examine(r, 1);

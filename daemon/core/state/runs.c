@@ -19,8 +19,8 @@ static void encode(const struct run_record *r, struct buf *out)
     buf_put_u64(out, r->took_ms);
     buf_put_u64(out, r->times.fired);
     buf_put_u64(out, r->times.counts_at);
-    buf_put_u64(out, r->times.waits);
-    buf_put_u64(out, r->times.ahead);
+    buf_put_u64(out, r->times.skew_seen_at);
+    buf_put_u64(out, r->times.ahead_clock_at);
     buf_put_u8(out, r->host_size);
     buf_put(out, r->host, r->host_size);
     buf_put_u64(out, r->earlier_success_ms);
@@ -45,8 +45,8 @@ static struct run_record decode(const struct kv_item *item)
     r.took_ms = cursor_u64(&at);
     r.times.fired = cursor_u64(&at);
     r.times.counts_at = cursor_u64(&at);
-    r.times.waits = cursor_u64(&at);
-    r.times.ahead = cursor_u64(&at);
+    r.times.skew_seen_at = cursor_u64(&at);
+    r.times.ahead_clock_at = cursor_u64(&at);
     r.host_size = cursor_u8(&at);
     r.host = cursor_bytes(&at, r.host_size);
     r.host_size = at.bad ? 0 : r.host_size;

@@ -23,7 +23,7 @@ struct history_writer {
     uint32_t crc;
 };
 
-static void seal(struct history_writer *w)
+static void put_crc(struct history_writer *w)
 {
     w->crc = crc32c(w->crc, w->out->data + w->sealed, w->out->size - w->sealed);
     buf_put_u32(w->out, w->crc);
@@ -67,7 +67,7 @@ static bool put_revision(struct history_writer *w, const struct history *h, uint
     if (w->out->size + sizeof w->crc > size_max) {
         return false;
     }
-    seal(w);
+    put_crc(w);
     return true;
 }
 
@@ -75,7 +75,7 @@ static void put_summary(struct history_writer *w, const struct summary *summary)
 {
     buf_put_u32(w->out, SUMMARY_MARK);
     summary_encode(summary, w->out);
-    seal(w);
+    put_crc(w);
 }
 
 static void put_remains(struct history_writer *w, const struct history *h, const struct summary *summary,
@@ -91,13 +91,13 @@ static void put_remains(struct history_writer *w, const struct history *h, const
         while (end > first) {
             put_change(w->out, &r.changes[--end]);
         }
-        seal(w);
+        put_crc(w);
     }
     remains_done(&r);
 }
 
 /* Writes the summary and the remains of the changes before the revision `oldest`. */
-static void put_rest(struct history_writer *w, const struct history *h, uint64_t oldest)
+static void put_summary_and_remains(struct history_writer *w, const struct history *h, uint64_t oldest)
 {
     struct summary summary = summary_copy(&h->dropped);
 
@@ -119,7 +119,7 @@ static struct history_writer put_head(const struct state *s, const struct saved_
     buf_put_u64(out, s->history->newest);
     buf_put_u64(out, s->map.digest);
     buf_put_u64(out, compacted);
-    seal(&w);
+    put_crc(&w);
     return w;
 }
 
@@ -149,7 +149,7 @@ void saved_encode(const struct state *s, const struct saved_owner *owner, size_t
     const uint64_t oldest = put_revisions(&w, h, h->oldest, size_max);
 
     if (oldest <= h->newest) {
-        put_rest(&w, h, oldest);
+        put_summary_and_remains(&w, h, oldest);
     } else {
         out->size = 0;
     }
@@ -171,7 +171,7 @@ struct history_reader {
     bool is_at_remains;     /* everything before the remains was read intact */
 };
 
-static bool is_sealed(struct history_reader *r)
+static bool check_crc(struct history_reader *r)
 {
     r->crc = crc32c(r->crc, r->sealed, (size_t)(r->in.data - r->sealed));
     bool is_equal = cursor_u32(&r->in) == r->crc;
@@ -205,7 +205,7 @@ static void keep_change(struct history_reader *r, const struct state_kv *key, st
         const bool fits = after && after->hash == *after_hash && after->mod_revision == r->revision;
 
         r->in.bad |= !fits && !r->is_at_remains;
-        after = fits ? kv_ref(after) : change_unknown(key->key, key->key_size);
+        after = fits ? kv_ref(after) : change_unknown_version(key->key, key->key_size);
     }
     r->changes = mem_grow(r->changes, r->count, &r->capacity, sizeof *r->changes);
     r->changes[r->count++] = (struct change){r->revision, before, after};
@@ -240,7 +240,7 @@ static void take_change(struct history_reader *r)
 static void take_summary(struct history_reader *r)
 {
     r->summary = summary_decode(&r->in);
-    r->is_at_remains = is_sealed(r);
+    r->is_at_remains = check_crc(r);
     if (!r->is_at_remains || r->summary.since == 0) {
         summary_done(&r->summary);
     }
@@ -259,7 +259,7 @@ static bool take_revision(struct history_reader *r)
     for (; left > 0 && !r->in.bad; left--) {
         take_change(r);
     }
-    if (is_sealed(r)) {
+    if (check_crc(r)) {
         return true;
     }
     while (r->count > kept) {
@@ -276,7 +276,7 @@ static const char *take_head(struct history_reader *r, const struct saved_owner 
     r->revision = cursor_u64(&r->in);
     r->digest = cursor_u64(&r->in);
     *compacted = cursor_u64(&r->in);
-    if (!is_sealed(r) || format != FORMAT) {
+    if (!check_crc(r) || format != FORMAT) {
         return "it is damaged, or has an unknown format";
     }
     if (memcmp(written_by, owner, sizeof *owner) != 0) {
@@ -372,7 +372,7 @@ struct saved_restore_job {
     const char *why;    /* why the bytes cannot be used; NULL if they can */
 };
 
-static struct saved_restore_job *begin_taking(struct state *s, const struct saved_owner *owner,
+static struct saved_restore_job *begin_restore(struct state *s, const struct saved_owner *owner,
                                          struct cursor in, bool is_related)
 {
     struct saved_restore_job *t = mem_alloc(sizeof *t);
@@ -383,7 +383,7 @@ static struct saved_restore_job *begin_taking(struct state *s, const struct save
     return t;
 }
 
-bool saved_take_step(struct saved_restore_job *t, size_t bytes)
+bool saved_restore_step(struct saved_restore_job *t, size_t bytes)
 {
     struct history_reader *r = &t->reader;
 
@@ -406,7 +406,7 @@ bool saved_take_step(struct saved_restore_job *t, size_t bytes)
     return true;
 }
 
-void saved_take_free(struct saved_restore_job *t)
+void saved_restore_free(struct saved_restore_job *t)
 {
     if (!t) {
         return;
@@ -422,19 +422,19 @@ void saved_take_free(struct saved_restore_job *t)
     mem_free(t);
 }
 
-static const char *take_at_once(struct saved_restore_job *t)
+static const char *restore_at_once(struct saved_restore_job *t)
 {
-    (void)saved_take_step(t, SIZE_MAX);
+    (void)saved_restore_step(t, SIZE_MAX);
     const char *why = t->why;
 
-    saved_take_free(t);
+    saved_restore_free(t);
     return why;
 }
 
 const char *saved_load(struct state *s, const struct saved_owner *owner, const void *data,
                        size_t size)
 {
-    return take_at_once(begin_taking(s, owner, cursor_over(data, size), false));
+    return restore_at_once(begin_restore(s, owner, cursor_over(data, size), false));
 }
 
 /* ---- In checkpoints and snapshots ---- */
@@ -449,7 +449,7 @@ static struct history_writer put_summary_and_head(const struct state *s, struct 
     buf_put_u64(out, s->revision);
     buf_put_u64(out, s->map.digest);
     summary_encode(&s->history->earlier, out);
-    seal(&w);
+    put_crc(&w);
     return put_head(s, &NO_OWNER, 0, out);
 }
 
@@ -473,12 +473,12 @@ void saved_for_snapshot(const struct state *s, size_t size_max, struct buf *out)
     if (s->level > 1) {
         struct history_writer w = put_summary_and_head(s, out);
 
-        put_rest(&w, h,
+        put_summary_and_remains(&w, h,
                  put_revisions(&w, h, h->oldest, size_max - SAVED_SUMMARY_MAX - SAVED_REMAINS_MAX));
     }
 }
 
-struct saved_restore_job *saved_take_begin(struct state *s, const void *data, size_t size,
+struct saved_restore_job *saved_restore_begin(struct state *s, const void *data, size_t size,
                                       bool may_be_later)
 {
     struct history_reader r = {.in = cursor_over(data, size), .sealed = data};
@@ -492,17 +492,17 @@ struct saved_restore_job *saved_take_begin(struct state *s, const void *data, si
     take_summary(&r);
     if (fits && s->level > 1 && r.summary.since > 0) {
         history_set_summary(s->history, r.summary);
-        return begin_taking(s, &NO_OWNER, r.in, true);
+        return begin_restore(s, &NO_OWNER, r.in, true);
     }
     summary_done(&r.summary);
     return NULL;
 }
 
-void saved_take(struct state *s, const void *data, size_t size, bool may_be_later)
+void saved_restore(struct state *s, const void *data, size_t size, bool may_be_later)
 {
-    struct saved_restore_job *t = saved_take_begin(s, data, size, may_be_later);
+    struct saved_restore_job *t = saved_restore_begin(s, data, size, may_be_later);
 
     if (t) {
-        (void)take_at_once(t);
+        (void)restore_at_once(t);
     }
 }

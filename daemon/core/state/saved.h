@@ -58,14 +58,14 @@ void saved_for_snapshot(const struct state *s, size_t size_max,
 /* Restores the history from the bytes of saved_for_checkpoint() or saved_for_snapshot(), into a
  * state that was just loaded. Call it before saved_load(). The bytes are ignored unless they belong
  * to this state or, with `may_be_later`, to a later state of the cluster. */
-void saved_take(struct state *s, const void *data, size_t size, bool may_be_later);
-/* Starts saved_take() as a job that runs in steps. The state must not be used meanwhile, and the
+void saved_restore(struct state *s, const void *data, size_t size, bool may_be_later);
+/* Starts saved_restore() as a job that runs in steps. The state must not be used meanwhile, and the
  * bytes are borrowed until the end. Returns NULL if there is nothing to do. */
-struct saved_restore_job *saved_take_begin(struct state *s, const void *data, size_t size,
+struct saved_restore_job *saved_restore_begin(struct state *s, const void *data, size_t size,
                                       bool may_be_later);
 /* Continues restoring the history, for about `bytes` of input. Returns true when the job has
  * finished. */
-bool saved_take_step(struct saved_restore_job *t, size_t bytes);
-void saved_take_free(struct saved_restore_job *t); /* may be called before the end; NULL is allowed */
+bool saved_restore_step(struct saved_restore_job *t, size_t bytes);
+void saved_restore_free(struct saved_restore_job *t); /* may be called before the end; NULL is allowed */
 
 #endif

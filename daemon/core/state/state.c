@@ -56,7 +56,7 @@ void state_compact(struct state *s, uint64_t revision)
     h->compacted = max_u64(revision, h->compacted);
 }
 
-void state_succeed(struct state *s, struct state *old)
+void state_replace(struct state *s, struct state *old)
 {
     struct watch_set *unused = s->watches;
     struct history *rebuilt = s->history;
@@ -65,7 +65,7 @@ void state_succeed(struct state *s, struct state *old)
     old->watches = unused;
     s->history_bytes_max = old->history_bytes_max;
     /* the old history is complete */
-    if (s->history->newest == old->history->newest && !old->is_shed) {
+    if (s->history->newest == old->history->newest && !old->is_being_freed) {
         s->history = old->history;
         old->history = rebuilt;
     } else {
@@ -78,31 +78,31 @@ void state_succeed(struct state *s, struct state *old)
 
 static bool is_needed_by_locks(const struct kv_item *item)
 {
-    return kv_is_own(item) || candidate_prefix_size(item) > 0 ||
+    return kv_is_internal(item) || candidate_prefix_size(item) > 0 ||
            key_compare(item->key, item->key_size, PERMIT_KEY, sizeof PERMIT_KEY - 1) == 0;
 }
 
-bool state_shed(struct state *s, uint32_t count)
+bool state_free_some(struct state *s, uint32_t count)
 {
-    if (!s->is_shed) {
-        s->is_shed = true;
-        s->next_to_shed = kv_lower_bound(&s->map, NULL, 0);
+    if (!s->is_being_freed) {
+        s->is_being_freed = true;
+        s->next_to_free = kv_lower_bound(&s->map, NULL, 0);
     }
-    count -= history_shed(s->history, count);
-    for (; count > 0 && s->next_to_shed; count--) {
-        struct kv_item *item = s->next_to_shed;
+    count -= history_free_some(s->history, count);
+    for (; count > 0 && s->next_to_free; count--) {
+        struct kv_item *item = s->next_to_free;
 
-        s->next_to_shed = kv_next(item);
+        s->next_to_free = kv_next(item);
         if (!is_needed_by_locks(item)) {
-            kv_shed(&s->map, item);
+            kv_discard(&s->map, item);
         }
     }
     return count > 0;
 }
 
-bool state_is_shed(const struct state *s)
+bool state_is_being_freed(const struct state *s)
 {
-    return s->is_shed;
+    return s->is_being_freed;
 }
 
 /* ---- What a transaction has changed ---- */
@@ -239,7 +239,7 @@ void state_apply(struct state *s, uint64_t index, uint64_t term, const void *dat
     struct state_command c;
     struct state_result r = {.revision = s->revision, .index = index, .term = term};
 
-    state_skip(s, index, term);
+    state_skip_entry(s, index, term);
     if (state_command_decode(data, size, &c)) {
         r.code = -RD_EINVALID;
     } else {
@@ -280,23 +280,23 @@ uint32_t state_examined(const struct state *s)
     return s->run->examined;
 }
 
-void state_skip(struct state *s, uint64_t index, uint64_t term)
+void state_skip_entry(struct state *s, uint64_t index, uint64_t term)
 {
-    rd_assert(index > s->index && !s->is_shed);
+    rd_assert(index > s->index && !s->is_being_freed);
     rd_assert(term >= s->term);
     s->index = index;
     s->term = term;
     s->run->changes_count = s->run->leases_count = s->run->examined = 0;
 }
 
-void state_forget(struct state *s, uint32_t node, struct state_rows *rows)
+void state_forget_requests(struct state *s, uint32_t node, struct state_rows *rows)
 {
     if (window_forget(&s->windows, node) && rows) {
         rows_delete_requests(rows, node);
     }
 }
 
-bool state_recall(const struct state *s, const struct request_id *id, struct state_result *result)
+bool state_find_result(const struct state *s, const struct request_id *id, struct state_result *result)
 {
     return id->node != 0 && window_check(&s->windows, id, result) == WINDOW_REPEATED;
 }
@@ -323,11 +323,11 @@ static bool item_has_prefix(const struct kv_item *item, const void *prefix, size
 
 /* Passes the item to `cb`, unless it is an internal key. Returns false if `cb` wants no more
  * keys. */
-static bool offer(const struct kv_item *item, state_kv_cb *cb, void *arg)
+static bool visit_item(const struct kv_item *item, state_kv_cb *cb, void *arg)
 {
     const struct state_kv kv = kv_view(item);
 
-    return kv_is_own(item) || cb(arg, &kv);
+    return kv_is_internal(item) || cb(arg, &kv);
 }
 
 void state_each(const struct state *s, const void *prefix, size_t prefix_size, const void *from,
@@ -341,7 +341,7 @@ void state_each(const struct state *s, const void *prefix, size_t prefix_size, c
         if (!item_has_prefix(item, prefix, prefix_size)) {
             return;
         }
-        if (!offer(item, cb, arg)) {
+        if (!visit_item(item, cb, arg)) {
             return;
         }
     }
@@ -350,7 +350,7 @@ void state_each(const struct state *s, const void *prefix, size_t prefix_size, c
 void state_read(const struct state *s, const void *txn, size_t size, struct state_result *result,
                 struct state_answer *answer)
 {
-    rd_assert(!s->is_shed);
+    rd_assert(!s->is_being_freed);
     *result = (struct state_result){.revision = s->revision, .index = s->index, .term = s->term};
     s->run->is_entry = false;
     run_txn(s->run, &(struct state_command){.txn = txn, .txn_size = size}, result, answer);
@@ -376,7 +376,7 @@ void state_each_leased_from(const struct state *s, uint64_t id, const void *from
 {
     for (struct kv_item *item = kv_leased_from(&s->map, id, from, from_size); item;
          item = kv_next_leased(item)) {
-        if (!offer(item, cb, arg)) {
+        if (!visit_item(item, cb, arg)) {
             return;
         }
     }
@@ -421,12 +421,12 @@ static bool neighbour(const struct state *s, const struct kv_item *item, bool is
     return next != NULL;
 }
 
-bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+bool state_candidate_before(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
 {
     return neighbour(s, kv_find(&s->map, key, key_size), true, out);
 }
 
-bool state_behind(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+bool state_candidate_after(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
 {
     return neighbour(s, kv_find(&s->map, key, key_size), false, out);
 }
@@ -470,7 +470,7 @@ uint64_t state_term(const struct state *s)
 
 uint64_t state_keys(const struct state *s)
 {
-    return s->map.count - kv_count_own(&s->map, NULL);
+    return s->map.count - kv_count_internal(&s->map, NULL);
 }
 
 uint64_t state_digest(const struct state *s)
@@ -494,7 +494,7 @@ void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows
     history_reset(s->history, s->level > 1 ? s->revision : 0);
 }
 
-void state_amend(struct state *s, const struct state_op *op, struct state_rows *rows)
+void state_write_without_entry(struct state *s, const struct state_op *op, struct state_rows *rows)
 {
     const struct state_kv kv = {.key = op->key,
                                 .key_size = op->key_size,
@@ -622,7 +622,7 @@ int state_load_row(struct state *s, const void *key, size_t key_size, const void
 
 /* Rebuilds the history of the newest revision from the loaded rows, so that a client can always
  * watch from the revision that it has just read. Deletes come first, because the revision may have
- * put a deleted key again. saved_take() usually replaces this with the true changes. */
+ * put a deleted key again. saved_restore() usually replaces this with the true changes. */
 static void rebuild_history(struct state *s)
 {
     history_reset(s->history, s->revision);

@@ -38,15 +38,15 @@ void state_set_history_bytes(struct state *s, uint64_t bytes);
 void state_compact(struct state *s, uint64_t revision);
 /* Makes `s` the successor of `old`, an earlier state of the same cluster: `s` takes over its
  * watches and the size limit of its history. Frees `old`. */
-void state_succeed(struct state *s, struct state *old);
+void state_replace(struct state *s, struct state *old);
 
 /* Frees a state's memory in steps, before the state is replaced or freed. Each call frees up to
  * `count` changes of the history and keys of clients, and returns true once none is left. What
  * locks need stays: leases, candidates' keys, the permit and the internal keys. Index, revision,
  * digest and sizes stay, too. After the first call, nothing may be applied, and no other key or
  * watch may be read. */
-bool state_shed(struct state *s, uint32_t count);
-bool state_is_shed(const struct state *s); /* true after the first state_shed() */
+bool state_free_some(struct state *s, uint32_t count);
+bool state_is_being_freed(const struct state *s); /* true after the first state_free_some() */
 
 /* ---- Writing ---- */
 
@@ -110,16 +110,16 @@ bool state_has_deleted(const struct state *s, const void *key, size_t key_size);
 
 /* Applies an entry that has no command (no-op, membership): only the state's index and term
  * change. */
-void state_skip(struct state *s, uint64_t index, uint64_t term);
+void state_skip_entry(struct state *s, uint64_t index, uint64_t term);
 
 /* Forgets the requests of a node that was removed by the last applied entry. If its id is added
  * again, its window is empty. Every node has to call this at the same entry. Some of the deleted
  * rows may not exist. */
-void state_forget(struct state *s, uint32_t node, struct state_rows *rows);
+void state_forget_requests(struct state *s, uint32_t node, struct state_rows *rows);
 
 /* Finds the result of a request that was already applied. Returns false if the request is not in
  * its origin's window of recent results. */
-bool state_recall(const struct state *s, const struct request_id *id, struct state_result *result);
+bool state_find_result(const struct state *s, const struct request_id *id, struct state_result *result);
 
 /* ---- Reading; results borrow from the state until its next change ---- */
 
@@ -187,10 +187,10 @@ struct state_lock_queue state_lock_queue(const struct state *s, const void *name
                              size_t name_size); /* all zeros if the lock has no queue */
 /* Finds the candidate directly before `key` in its lock's queue. Returns false if there is none, or
  * if the key is not a candidate's. */
-bool state_ahead(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
+bool state_candidate_before(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
 /* Finds the candidate directly after `key` in its lock's queue. Returns false if there is none, or
  * if the key is not a candidate's. */
-bool state_behind(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
+bool state_candidate_after(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
 uint64_t state_lock_queue_count(const struct state *s);
 
 struct state_history {
@@ -198,7 +198,7 @@ struct state_history {
     uint64_t changes, bytes;
 };
 struct state_history state_history(const struct state *s);
-/* Returns the state's set of watches. The pointer stays valid after state_succeed(). */
+/* Returns the state's set of watches. The pointer stays valid after state_replace(). */
 struct watch_set *state_watches(const struct state *s);
 
 unsigned state_level(const struct state *s);
@@ -220,7 +220,7 @@ uint64_t state_digest(const struct state *s);
 void state_skip_revisions(struct state *s, uint64_t revisions, struct state_rows *rows);
 /* Carries out a plain put or delete without a log entry or a new revision. Call it before
  * state_skip_revisions(). */
-void state_amend(struct state *s, const struct state_op *op, struct state_rows *rows);
+void state_write_without_entry(struct state *s, const struct state_op *op, struct state_rows *rows);
 /* Forgets the remembered request results of all nodes, for a state that another cluster will
  * use. */
 void state_forget_origins(struct state *s);

@@ -33,7 +33,7 @@ struct summary_table {
 
 /* Sets `*cut` to the key, truncated or padded with zeros. It uses overlapping copies of fixed
  * sizes, which are much cheaper than one copy of a variable size. */
-static inline void cut_set(struct padded_key *cut, const uint8_t *key, size_t size)
+static inline void padded_key_set(struct padded_key *cut, const uint8_t *key, size_t size)
 {
     uint8_t *to = (uint8_t *)cut;
 
@@ -51,11 +51,11 @@ static inline void cut_set(struct padded_key *cut, const uint8_t *key, size_t si
     }
 }
 
-static struct padded_key cut_of(const uint8_t *key, size_t size)
+static struct padded_key padded_key_of(const uint8_t *key, size_t size)
 {
     struct padded_key cut;
 
-    cut_set(&cut, key, size);
+    padded_key_set(&cut, key, size);
     return cut;
 }
 
@@ -143,7 +143,7 @@ static uint32_t seek(const struct summary *s, const struct padded_key *key)
     return low > 0 && part_has(&s->table->parts[low - 1], key) ? low - 1 : low;
 }
 
-static void absorb(struct summary_part *part, const struct summary_part *next, uint8_t common)
+static void merge_into_part(struct summary_part *part, const struct summary_part *next, uint8_t common)
 {
     part->size = (uint8_t)min_u64(common, part->size);
     part->revision = max_u64(next->revision, part->revision);
@@ -169,7 +169,7 @@ static void merge(struct summary *s)
     s->count = 1;
     for (uint32_t i = 1; i < SUMMARY_PARTS_MAX; i++) {
         if (common[i] >= t->depth) {
-            absorb(&t->parts[s->count - 1], &t->parts[i], common[i]);
+            merge_into_part(&t->parts[s->count - 1], &t->parts[i], common[i]);
         } else {
             t->parts[s->count++] = t->parts[i];
         }
@@ -177,7 +177,7 @@ static void merge(struct summary *s)
 }
 
 /* Returns the index of the part that covers the key, and adds such a part if there is none. */
-__attribute__((noinline)) static uint16_t place(struct summary *s, const struct padded_key *key)
+__attribute__((noinline)) static uint16_t find_or_add_part(struct summary *s, const struct padded_key *key)
 {
     struct summary_part *parts = s->table->parts;
 
@@ -209,14 +209,14 @@ void summary_record(struct summary *s, const uint8_t *key, size_t key_size, uint
 {
     struct padded_key cut;
 
-    cut_set(&cut, key, key_size);
+    padded_key_set(&cut, key, key_size);
     if (!s->table) {
         s->table = table_new();
     }
     uint16_t *hint = hint_of(s->table, &cut);
 
     if (*hint >= s->count || !part_has(&s->table->parts[*hint], &cut)) {
-        *hint = place(s, &cut);
+        *hint = find_or_add_part(s, &cut);
     }
     s->table->parts[*hint].revision = revision;
 }
@@ -228,7 +228,7 @@ static uint32_t seek_end(const struct summary *s, const struct span *span)
         return s->count;
     }
     size_t size = span->end_size;
-    const struct padded_key end = size ? cut_of(span->end, size) : cut_of(span->key, span->key_size);
+    const struct padded_key end = size ? padded_key_of(span->end, size) : padded_key_of(span->key, span->key_size);
     /* Otherwise a key of the span may equal the span's end after truncation. */
     bool is_excluded = size > 0 && size <= SUMMARY_KEY_SIZE && span->end[size - 1] != 0;
     uint32_t at = seek(s, &end);
@@ -241,9 +241,9 @@ static uint32_t seek_end(const struct summary *s, const struct span *span)
     return at + (is_excluded ? is_below(&part->prefix, &end) : part_has(part, &end));
 }
 
-bool summary_is_quiet(const struct summary *s, const struct span *span, uint64_t revision)
+bool summary_is_unchanged_since(const struct summary *s, const struct span *span, uint64_t revision)
 {
-    const struct padded_key first = cut_of(span->key, span->key_size);
+    const struct padded_key first = padded_key_of(span->key, span->key_size);
 
     for (uint32_t at = seek(s, &first), end = seek_end(s, span); at < end; at++) {
         if (s->table->parts[at].revision >= revision) {
@@ -313,7 +313,7 @@ struct summary summary_decode(struct cursor *in)
 
         in->bad |= size > SUMMARY_KEY_SIZE;
         if (!in->bad) {
-            *part = (struct summary_part){cut_of(prefix, size), revision, size};
+            *part = (struct summary_part){padded_key_of(prefix, size), revision, size};
             in->bad = s.count++ > 0 && !follows(part - 1, part);
         }
     }

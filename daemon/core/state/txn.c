@@ -85,7 +85,7 @@ unsigned state_txn_version(const void *data, size_t size)
 
 /* ---- Checks, for both encoding and decoding ---- */
 
-static int within(uint64_t value, uint64_t min, uint64_t max)
+static int check_range(uint64_t value, uint64_t min, uint64_t max)
 {
     if (value < min) {
         return -RD_EINVALID;
@@ -102,7 +102,7 @@ static int compare_check(const struct state_compare *c)
     if (c->end_size > STATE_END_MAX || c->value_size > STATE_VALUE_MAX) {
         return -RD_ETOO_LARGE;
     }
-    return c->type == STATE_COMPARE_TERM ? 0 : within(c->key_size, 1, STATE_KEY_MAX);
+    return c->type == STATE_COMPARE_TERM ? 0 : check_range(c->key_size, 1, STATE_KEY_MAX);
 }
 
 static int op_check(const struct state_op *op)
@@ -111,17 +111,17 @@ static int op_check(const struct state_op *op)
         return -RD_EINVALID;
     }
     const struct op_shape *shape = &shapes[op->type];
-    int err = shape->fields & KEY ? within(op->key_size, 1, STATE_KEY_MAX) : 0;
+    int err = shape->fields & KEY ? check_range(op->key_size, 1, STATE_KEY_MAX) : 0;
 
     if (err == 0 && shape->fields & END) {
-        err = within(op->end_size, 0, STATE_END_MAX);
+        err = check_range(op->end_size, 0, STATE_END_MAX);
     }
     if (err == 0 && shape->fields & VALUE) {
-        err = within(op->value_size, 0, shape->value_max);
+        err = check_range(op->value_size, 0, shape->value_max);
     }
 #pragma GCC unroll 16
     for (const struct op_number_field *n = numbers; n < numbers + NUMBERS; n++) {
-        err = !err && shape->fields & n->field ? within(number_get(op, n), n->min, n->max) : err;
+        err = !err && shape->fields & n->field ? check_range(number_get(op, n), n->min, n->max) : err;
     }
     return err;
 }

@@ -32,7 +32,7 @@ enum {
 #define STATE_LEASE_ID_MAX ((uint64_t)INT64_MAX)
 /* Random lease ids are below this limit, so that a client that reads one as a JSON number loses no
  * digit. */
-#define STATE_LEASE_ID_DRAWN (UINT64_C(1) << 53U)
+#define STATE_LEASE_ID_RANDOM_LIMIT (UINT64_C(1) << 53U)
 
 /* A missing key has 0 for each number, and fails every compare of its value. */
 enum state_compare_type {

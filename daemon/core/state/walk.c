@@ -102,7 +102,7 @@ static enum state_growth growth_by(const struct state_op *op, const struct state
     if (op->type != STATE_OP_PUT) {
         return op->type == STATE_OP_GRANT ? STATE_GROWS_BY_CANDIDATE : STATE_GROWS_BY_FLAGS;
     }
-    if (own_is_key(op->key, op->key_size)) {
+    if (is_internal_key(op->key, op->key_size)) {
         return op->lease || replaces_record(outermost) ? STATE_GROWS_BY_FLAGS
                                                        : STATE_GROWS_FOR_LONG;
     }
@@ -127,7 +127,7 @@ int walk_inspect(struct txn_walk *w, const void *data, size_t size, struct state
             out->growth = growth;
         }
         out->writes |= op->type != STATE_OP_RANGE && op->type != STATE_OP_TXN;
-        out->grows |= (op->type == STATE_OP_PUT && !own_is_key(op->key, op->key_size)) ||
+        out->grows |= (op->type == STATE_OP_PUT && !is_internal_key(op->key, op->key_size)) ||
                       op->type == STATE_OP_GRANT;
         out->revokes |= op->type == STATE_OP_REVOKE;
         if (op->type == STATE_OP_TXN) {

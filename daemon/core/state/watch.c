@@ -12,7 +12,7 @@ TAILQ_HEAD(watch_queue, watch);
 
 struct watch_group {                      /* the watches with equal spans */
     struct span span;               /* first, so that the index finds the group */
-    uint64_t quiet;                 /* no change from this number on is in the span */
+    uint64_t unchanged_from;                 /* no change from this number on is in the span */
     uint64_t last_put, last_delete; /* revisions */
     struct watch_queue idle;
     uint32_t count;
@@ -88,7 +88,7 @@ static struct watch_group *group_new(struct watch_set *set, const struct span *s
         memcpy(g->bytes + span->key_size, span->end, span->end_size);
     }
     g->span = (struct span){g->bytes, g->bytes + span->key_size, span->key_size, span->end_size};
-    g->quiet = set->history->end;
+    g->unchanged_from = set->history->end;
     TAILQ_INIT(&g->idle);
     g->is_lock_queue = is_lock_queue;
     span_index_add(&set->groups[is_lock_queue], &g->span);
@@ -100,32 +100,32 @@ static void start_at(struct watch *w, const struct history *h, uint64_t revision
     w->next = revision;
     w->last = 0;
     w->at = history_seek(h, revision);
-    enqueue(w, revision < h->oldest || w->at < w->group->quiet ? &w->set->ready : &w->group->idle);
+    enqueue(w, revision < h->oldest || w->at < w->group->unchanged_from ? &w->set->ready : &w->group->idle);
 }
 
 /* Returns true if a watch on this span counts for watch_count(). A watch on an internal key does
  * not, because raftd opens one only beside a client's watch. */
 static bool is_counted(const struct span *span)
 {
-    return !own_is_key(span->key, span->key_size);
+    return !is_internal_key(span->key, span->key_size);
 }
 
-struct watch *watch_open(struct watch_set *set, const struct watch_options *wish)
+struct watch *watch_open(struct watch_set *set, const struct watch_options *options)
 {
     rd_assert(set->history->newest > 0);
-    struct watch_group *g = (void *)span_index_find(&set->groups[wish->is_lock_queue], wish->span);
+    struct watch_group *g = (void *)span_index_find(&set->groups[options->is_lock_queue], options->span);
     struct watch *w = mem_alloc(sizeof *w);
 
     *w = (struct watch){.set = set,
-                        .group = g ? g : group_new(set, &wish->span, wish->is_lock_queue),
-                        .token = wish->token,
-                        .no_puts = wish->no_puts,
-                        .no_deletes = wish->no_deletes,
-                        .needs_deleted = wish->needs_deleted};
+                        .group = g ? g : group_new(set, &options->span, options->is_lock_queue),
+                        .token = options->token,
+                        .no_puts = options->no_puts,
+                        .no_deletes = options->no_deletes,
+                        .needs_deleted = options->needs_deleted};
     w->group->count++;
-    set->count += is_counted(&wish->span);
+    set->count += is_counted(&options->span);
     TAILQ_INSERT_TAIL(&set->all, w, all_link);
-    start_at(w, set->history, wish->start ? wish->start : set->history->newest + 1);
+    start_at(w, set->history, options->start ? options->start : set->history->newest + 1);
     return w;
 }
 
@@ -181,7 +181,7 @@ static struct watch_event event_of(const struct change *change)
 
 static void advance(struct watch *w)
 {
-    if (++w->at < w->group->quiet) {
+    if (++w->at < w->group->unchanged_from) {
         w->next = history_at(w->set->history, w->at)->revision;
     } else {
         enqueue(w, &w->group->idle);
@@ -193,7 +193,7 @@ static bool is_wanted(const struct watch *w, const struct change *change)
     const struct kv_item *item = change_key(change);
     uint16_t size = w->group->is_lock_queue ? queue_prefix_size(change) : item->key_size;
 
-    return passes_filters(w, change) && !kv_is_own(item) &&
+    return passes_filters(w, change) && !kv_is_internal(item) &&
            span_has(&w->group->span, item->key, size);
 }
 
@@ -231,7 +231,7 @@ static void skip_rest(struct watch *w, uint64_t revision)
 /* Returns true if this version of the key already existed before the watch's next revision, so that
  * the watch has missed nothing while the version lasted. A watch without puts only needs to know
  * that the key was not deleted. */
-static bool is_old_news(const struct watch *w, const struct kv_item *item)
+static bool predates_watch(const struct watch *w, const struct kv_item *item)
 {
     return item && item->version > 0 &&
            (w->no_puts ? item->create_revision : item->mod_revision) < w->next;
@@ -239,7 +239,7 @@ static bool is_old_news(const struct watch *w, const struct kv_item *item)
 
 /* Returns true if this version is the only change of the key that the watch has missed. A lock
  * holder's first proclamation is such a change. */
-static bool is_only_news(const struct watch *w, const struct kv_item *item)
+static bool is_only_missed_change(const struct watch *w, const struct kv_item *item)
 {
     return item->version == 2 && item->create_revision < w->next && item->mod_revision >= w->next &&
            !w->no_puts;
@@ -250,7 +250,7 @@ static bool is_only_news(const struct watch *w, const struct kv_item *item)
  * entries. */
 static bool is_before_loss(const struct state *s, uint64_t revision)
 {
-    const struct kv_item *record = kv_find(&s->map, OWN_LOSS_KEY, sizeof OWN_LOSS_KEY - 1);
+    const struct kv_item *record = kv_find(&s->map, INTERNAL_LOSS_KEY, sizeof INTERNAL_LOSS_KEY - 1);
     struct cursor value = cursor_over(record ? kv_value(record) : NULL, record ? record->value_size : 0);
 
     (void)cursor_u64(&value);
@@ -275,7 +275,7 @@ static bool pass_by_version(struct watch *w, const struct kv_item **first)
     if (w->at <= h->first) {
         const struct kv_item *now = kv_find(&w->set->state->map, span->key, span->key_size);
 
-        if (is_old_news(w, now)) {
+        if (predates_watch(w, now)) {
             enqueue(w, &w->group->idle);
             return true;
         }
@@ -285,14 +285,14 @@ static bool pass_by_version(struct watch *w, const struct kv_item **first)
         }
         w->at = h->first;
     }
-    if (w->at >= w->group->quiet) {
+    if (w->at >= w->group->unchanged_from) {
         return false;
     }
     const struct change *change = history_at(h, w->at);
 
     if (!span_has(span, change_key(change)->key, change_key(change)->key_size)) {
         w->at++;
-    } else if (is_old_news(w, change->before)) {
+    } else if (predates_watch(w, change->before)) {
         w->next = change->revision;
     } else {
         *first = change->before;
@@ -310,7 +310,7 @@ static void end_gap(struct watch *w)
 {
     w->next = w->set->history->oldest;
     w->at = w->set->history->first;
-    if (w->at >= w->group->quiet) {
+    if (w->at >= w->group->unchanged_from) {
         enqueue(w, &w->group->idle);
     }
 }
@@ -325,7 +325,7 @@ static bool pass_by_remains(struct watch *w, const struct change **due)
     uint32_t events = 0;
 
     if (first == end || end - first > REMAINS_CHANGES_MAX || !may_pass_gap(w) ||
-        !summary_is_quiet(&h->dropped, &w->group->span, w->next + 1)) {
+        !summary_is_unchanged_since(&h->dropped, &w->group->span, w->next + 1)) {
         return false;
     }
     for (uint32_t i = first; i < end; i++) {
@@ -357,7 +357,7 @@ static bool pass_gap(struct watch *w, const struct kv_item **first)
     if (!may_pass_gap(w)) {
         return false;
     }
-    if (!summary_is_quiet(&h->dropped, &w->group->span, w->next)) {
+    if (!summary_is_unchanged_since(&h->dropped, &w->group->span, w->next)) {
         return w->group->span.end_size == 0 && pass_by_version(w, first);
     }
     end_gap(w);
@@ -366,13 +366,13 @@ static bool pass_gap(struct watch *w, const struct kv_item **first)
 
 static bool take_missed(struct watch *w, const struct kv_item *first, struct watch_event *event)
 {
-    if (!first || !is_only_news(w, first) || kv_is_own(first)) {
+    if (!first || !is_only_missed_change(w, first) || kv_is_internal(first)) {
         return false;
     }
     *event = (struct watch_event){.kv = kv_view(first)};
     w->next = first->mod_revision + 1;
     w->at = max_u64(w->at, w->set->history->first);
-    if (w->at >= w->group->quiet) {
+    if (w->at >= w->group->unchanged_from) {
         enqueue(w, &w->group->idle);
     }
     return true;
@@ -447,7 +447,7 @@ uint64_t watch_revision(const struct watch *w)
     return revision_in(w, w->set->history);
 }
 
-uint64_t watch_restart(const struct watch *w)
+uint64_t watch_restart_revision(const struct watch *w)
 {
     return max_u64(w->set->history->oldest, w->next + 1);
 }
@@ -483,7 +483,7 @@ static void wake(void *arg, struct span *span)
     const struct change *change = history_at(set->history, set->history->end - 1);
     uint64_t *last = is_put(g, change) ? &g->last_put : &g->last_delete;
 
-    g->quiet = set->history->end;
+    g->unchanged_from = set->history->end;
     if (*last == change->revision) {
         return; /* the watches that are still idle do not want this change either */
     }
@@ -492,7 +492,7 @@ static void wake(void *arg, struct span *span)
         next = TAILQ_NEXT(w, link);
         if (passes_filters(w, change)) {
             w->next = change->revision;
-            w->at = g->quiet - 1;
+            w->at = g->unchanged_from - 1;
             enqueue(w, &set->ready);
         }
     }
@@ -545,7 +545,7 @@ void watch_set_move(struct watch_set *set, const struct state *state)
 
         w->is_lost |=
             w->next < old->oldest && events_read(w) > 0; /* reread() cannot compare these */
-        w->group->quiet = set->history->end;
+        w->group->unchanged_from = set->history->end;
         start_at(w, set->history, next);
         if (w->is_lost || !reread(w, old, history_seek(old, next), reached)) {
             w->is_lost = true;

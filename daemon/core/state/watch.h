@@ -35,7 +35,7 @@ struct watch_options {
 
 /* Opens a watch and returns it. This cannot fail: if `start` is too old, watch_read() returns
  * WATCH_CANCELLED. */
-struct watch *watch_open(struct watch_set *set, const struct watch_options *wish);
+struct watch *watch_open(struct watch_set *set, const struct watch_options *options);
 void watch_close(struct watch *w); /* NULL is allowed */
 uint32_t watch_count(const struct watch_set *set);
 
@@ -54,7 +54,7 @@ enum watch_found {
     WATCH_EVENT,
     WATCH_IDLE,
     WATCH_LATER,     /* the budget is used up. The watch is ready again, after the others */
-    WATCH_CANCELLED, /* close it. A new one can start at watch_restart() or later */
+    WATCH_CANCELLED, /* close it. A new one can start at watch_restart_revision() or later */
 };
 
 /* Reads the watch's next event into `*event`, or returns why there is none. Each change that is
@@ -64,7 +64,7 @@ enum watch_found watch_read(struct watch *w, uint64_t *budget, struct watch_even
  * may have been read, too. */
 uint64_t watch_revision(const struct watch *w);
 /* where a new watch can start after WATCH_CANCELLED */
-uint64_t watch_restart(const struct watch *w);
+uint64_t watch_restart_revision(const struct watch *w);
 
 /* ---- For state.c ---- */
 

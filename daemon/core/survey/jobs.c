@@ -37,7 +37,7 @@ static bool find_of_job(void *arg, const struct run_record *r)
     return ++jobs->count < JOBS_MAX;
 }
 
-void jobs_find(const struct scan_context *l)
+void jobs_find_problems(const struct scan_context *l)
 {
     if (!l->list->is_partial) {
         runs_each(node_state(l->node), find_of_job, &(struct jobs){.scan = l});

@@ -44,7 +44,7 @@ static void add_waiting(struct hosts_reading *r, const struct status_record *n, 
     host.why = words.why ? cursor_over(words.why, strlen(words.why)) : n->why;
     host.public_why = words.why ? host.why : n->public_why;
     if (!obstacles) {
-        r->hosts->able[r->hosts->standbys++] = (struct lock_standby){lease, host.member};
+        r->hosts->able_standbys[r->hosts->standbys++] = (struct lock_standby){lease, host.member};
     }
     r->hosts->steps++;
     (void)add_member(r, host.member);
@@ -82,7 +82,7 @@ static void read_queue(const struct node *node, mono_ms now, struct cursor name,
     r->hosts->units = of_holder.units;
     (void)add_member(r, candidate_flags_find(state, at.lease).member);
     for (uint32_t place = 1;
-         place <= LOCK_HOSTS_MAX && state_behind(state, at.key, at.key_size, &at); place++) {
+         place <= LOCK_HOSTS_MAX && state_candidate_after(state, at.key, at.key_size, &at); place++) {
         const struct status_record n = status_record_find(state, name, at.lease);
         const struct lock_unready host = {.member = candidate_flags_find(state, at.lease).member,
                                           .place = place};
@@ -277,7 +277,7 @@ static bool add_paused_lock(void *search, const struct pause *p)
     return s->scan->count < LOCK_SCAN_MAX - 1; /* the first status record needs a slot */
 }
 
-static bool add_noted_lock(void *search, const struct status_record *n)
+static bool add_lock_of_status_record(void *search, const struct status_record *n)
 {
     struct lock_scan_state *s = search;
 
@@ -303,7 +303,7 @@ void lock_scan_all(const struct node *node, mono_ms now, uint64_t now_ms,
         add_lock(&s, cursor_over(h->logged[i]->name, h->logged[i]->name_size), h->logged[i]);
     }
     pauses_each(node_state(node), add_paused_lock, &s);
-    status_record_each(node_state(node), cursor_over(NULL, 0), add_noted_lock, &s);
+    status_record_each(node_state(node), cursor_over(NULL, 0), add_lock_of_status_record, &s);
     out->steps += s.notes;
 }
 

@@ -40,7 +40,7 @@ struct lock_hosts {
     struct lock_standby {
         uint64_t lease;
         uint32_t member;
-    } able[LOCK_HOSTS_MAX]; /* the standbys */
+    } able_standbys[LOCK_HOSTS_MAX]; /* the standbys */
     uint32_t unready_count;
     struct lock_unready unready[LOCK_UNREADY_MAX];
     /* a host that is out for another reason than a failed run, or zeros */

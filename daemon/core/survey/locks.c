@@ -59,7 +59,7 @@ static struct lock lock_of(const struct scan_context *l, const struct lock_facts
                      .reported = status_record_facts(&note),
                      .flags = note.flags,
                      .is_listed = is_listed(l, f->name),
-                     .is_supervised = note.flags & (CANDIDATE_SERVICE | CANDIDATE_STARTS) || note.setup,
+                     .is_supervised = note.flags & (CANDIDATE_SERVICE | CANDIDATE_STARTS) || note.setup_hash,
                      .held_ms = log ? lock_change_age_ms(after - 1, l->in->wall_ms) : UINT32_MAX,
                      .end = log ? end_before(log, after) : nullptr};
     const struct node_member_health *member = scan_member(l, k.holder.member);
@@ -95,7 +95,7 @@ static enum service_ending ending_of(const struct lock *k, const struct lock_cha
     if (c->cause == LOCK_END_MOVED && k->flags & CANDIDATE_PREFERRED) {
         return SERVICE_END_OWN_MOVE;
     }
-    if (c->cause == LOCK_END_RELEASED && (c->was_service || (k->is_listed && c->said_why))) {
+    if (c->cause == LOCK_END_RELEASED && (c->was_service || (k->is_listed && c->reported_stops))) {
         return follows_stop(k, c) ? SERVICE_END_STOPPED : SERVICE_END_EXITED;
     }
     return c->cause == LOCK_END_STOPPED ? SERVICE_END_STOPPED : SERVICE_END_ORDERED;
@@ -312,7 +312,7 @@ static struct service_observation observe(const struct scan_context *l, const st
         o.phase = phase_of_free(k, &hosts);
     }
     for (uint32_t i = 0; i < min_u32(hosts.standbys, LOCK_HOSTS_MAX); i++) {
-        service_add_standby(&o, standby_of(l, k, hosts.able[i]));
+        service_add_standby(&o, standby_of(l, k, hosts.able_standbys[i]));
     }
     return o;
 }
@@ -358,8 +358,8 @@ static struct service_record *advance(const struct scan_context *l, const struct
     struct service_record *r = services_open(l, key);
     const bool was_in_outage = service_is_in_outage(&r->status);
 
-    if (l->is_first || (l->follows_election && l->unled_ms > SERVICE_SETTLE_MS)) {
-        service_record_unconfirmed(&r->status, l->unled_ms, scan_time(l));
+    if (l->is_first || (l->follows_election && l->leaderless_ms > SERVICE_SETTLE_MS)) {
+        service_record_unconfirmed(&r->status, l->leaderless_ms, scan_time(l));
     }
     record_ends(l, k, is_new, &r->status);
     record_cause(l, k, r);
@@ -378,7 +378,7 @@ static struct service_record *advance(const struct scan_context *l, const struct
 static const char *holder_text(const struct lock *k, const struct service_status *s)
 {
     return k->silent_ms ? "does not answer, and keeps the lock until its lease expires"
-           : s->at[SERVICE_DOUBTED] != SERVICE_NEVER
+           : s->at[SERVICE_UNCONFIRMED_SINCE] != SERVICE_NEVER
                ? "has not renewed its lease under the present leader"
            : k->holder.is_failing   ? "fails its check, and no other host is better"
            : k->flags & CANDIDATE_FAILED ? "has failed, and is still stopping"
@@ -500,7 +500,7 @@ static void find_of_lock(const struct scan_context *l, const struct lock_facts *
         .code = PROBLEM_LOCK_DOWN, .subject = f->name, .degrades = k.is_listed};
 
     if (l->list->is_partial) {
-        services_recall(l, key, draft);
+        services_add_last_known(l, key, draft);
         return;
     }
     if (is_service(l, &k, key)) {
@@ -518,7 +518,7 @@ static void find_of_lock(const struct scan_context *l, const struct lock_facts *
     add_if(l, f->is_flapping, PROBLEM_LOCK_FLAPS, f->name, "changes its holder often");
 }
 
-void locks_find(const struct scan_context *l)
+void locks_find_problems(const struct scan_context *l)
 {
     for (uint32_t i = 0; l->in->listed && i < l->in->listed->count; i++) {
         const struct lock_facts listed = lock_scan_one(l->node, l->in->now, l->in->wall_ms,

@@ -18,8 +18,8 @@ struct scan_context {
     /* Since the records were last advanced: */
     bool is_first;          /* the records were never advanced, and the leader is new */
     bool follows_election;  /* a leader was replaced without a handover, or was long missing */
-    bool follows_hand_over; /* a leader has handed over */
-    uint64_t unled_ms;      /* there may have been no leader for this long */
+    bool follows_handover; /* a leader has handed over */
+    uint64_t leaderless_ms;      /* there may have been no leader for this long */
     struct problem_list *list;
     struct scan_result *out;
 };
@@ -41,7 +41,7 @@ static inline struct problem_draft scan_draft_for_member(const struct scan_conte
     return (struct problem_draft){.code = code,
                                   .subject = problem_subject(node_member_name(l->node, member)),
                                   .member = member,
-                                  .has_namesake = node_has_namesake(l->node, member)};
+                                  .has_namesake = node_name_is_ambiguous(l->node, member)};
 }
 
 static inline service_time scan_time(const struct scan_context *l)
@@ -60,7 +60,7 @@ void services_end_scan(const struct scan_context *l);
 /* Returns true if a service that was seen in this poll is on its way up, and has not failed. */
 bool services_any_starts(const struct scan_context *l);
 /* Returns how long this member had lacked a usable leader at the last poll, or 0 if it had one. */
-uint64_t outage_unled_ms(const struct scan_context *l);
+uint64_t outage_leaderless_ms(const struct scan_context *l);
 /* Returns the record of a service, adding it if needed, and marks it as observed in this poll. */
 struct service_record *services_open(const struct scan_context *l, uint64_t key);
 /* Returns `draft`, completed with the times and the cause of the service's outage or stop. */
@@ -68,7 +68,7 @@ struct problem_draft services_draft(const struct scan_context *l, const struct s
                                     struct problem_draft draft);
 /* While there is no leader's report, adds the problem of a service that was down according to the
  * last report. */
-void services_recall(const struct scan_context *l, uint64_t key, struct problem_draft draft);
+void services_add_last_known(const struct scan_context *l, uint64_t key, struct problem_draft draft);
 /* Adds the last failure of the service to the history of problems, unless a listed outage already
  * covers it. */
 void services_record_failure(const struct scan_context *l, struct service_record *r,
@@ -79,13 +79,13 @@ void services_check_standbys(const struct scan_context *l, const struct service_
                              struct problem_draft draft, bool needs_one);
 
 void members_facts(const struct scan_context *l, struct health_member *members, struct health_facts *out);
-void members_find(const struct scan_context *l);
-void applications_find(const struct scan_context *l);
+void members_find_problems(const struct scan_context *l);
+void applications_find_problems(const struct scan_context *l);
 void applications_put_names(const struct scan_context *l, struct buf *out);
-void locks_find(const struct scan_context *l);
+void locks_find_problems(const struct scan_context *l);
 void locks_put_names(const struct scan_context *l, struct buf *out);
-void jobs_find(const struct scan_context *l);
-void quorum_find(const struct scan_context *l);
+void jobs_find_problems(const struct scan_context *l);
+void quorum_find_problems(const struct scan_context *l);
 /* Sets the advice for each silent voter that a learner could replace, because the usual advice
  * would remove that voter. `members` has an element for each member, in the order of the poll. */
 void quorum_advise_on_silence(const struct scan_context *l, struct health_member *members);

@@ -59,7 +59,7 @@ static uint32_t lacks_of(const struct node_health *now, const struct mesh *mesh,
     uint32_t lacks = 0;
 
     for (uint32_t i = 0; i < now->count; i++) {
-        lacks |= (uint32_t)mesh_lacks(mesh, MESH_LASTING, id, now->members[i].id) << i;
+        lacks |= (uint32_t)mesh_lacks_link(mesh, MESH_LASTING, id, now->members[i].id) << i;
     }
     return lacks;
 }
@@ -84,7 +84,7 @@ static struct health_member member_facts(const struct scan_context *l, const str
 {
     return (struct health_member){.id = m->id,
                                   .name = node_member_name(l->node, m->id),
-                                  .has_namesake = node_has_namesake(l->node, m->id),
+                                  .has_namesake = node_name_is_ambiguous(l->node, m->id),
                                   .answers = m->answers || is_expected(l, m),
                                   .silent_ms = m->silent_ms,
                                   .refusal = node_member_refusal(l->node, m->id),
@@ -92,8 +92,8 @@ static struct health_member member_facts(const struct scan_context *l, const str
                                   .disk = peer_disk_text(m->disk),
                                   .has_bad_files = has_bad_files(l->node, m->id, m->disk),
                                   .lag = lag_text(l, m),
-                                  .no_return = tls_fault_text(l->node, m),
-                                  .lacks = lacks_of(l->members, mesh, m->id)};
+                                  .tls_fault = tls_fault_text(l->node, m),
+                                  .missing_links = lacks_of(l->members, mesh, m->id)};
 }
 
 void members_facts(const struct scan_context *l, struct health_member *members, struct health_facts *out)
@@ -102,30 +102,30 @@ void members_facts(const struct scan_context *l, struct health_member *members, 
     const struct node_public *p = &l->public;
     const bool lacks_report = p->leader && now->by == 0; /* the leader's report is missing */
     /* A long time without a leader ends only when something is known of the services again. */
-    const bool is_unled =
-        l->list->is_partial && outage_unled_ms(l) >= problem_table[PROBLEM_NO_QUORUM].delay_ms;
+    const bool is_leaderless =
+        l->list->is_partial && outage_leaderless_ms(l) >= problem_table[PROBLEM_NO_QUORUM].delay_ms;
     struct node_links links;
 
     node_links_get(l->node, now, &links);
     links.tolerates -= min_u32(links.tolerates, voters_with_tls_fault(l->node, now));
-    l->out->unlinked =
+    l->out->tolerance_lost_to_links =
         now->tally.healthy > now->need ? now->tally.healthy - now->need - links.tolerates : 0;
     l->out->is_unsettled = links.is_unsettled;
     *out = (struct health_facts){.self = l->self,
                                  .name = node_member_name(l->node, l->self),
-                                 .has_namesake = node_has_namesake(l->node, l->self),
+                                 .has_namesake = node_name_is_ambiguous(l->node, l->self),
                                  .state = node_state_text(p->state),
-                                 .leader_known = p->leader && !is_unled,
+                                 .leader_known = p->leader && !is_leaderless,
                                  .is_behind = p->is_behind,
                                  .is_cut_off = p->is_cut_off,
                                  .awaits_election = quorum_loss_awaits_election(l),
-                                 .moves = leadership_moves(l) && !is_unled,
+                                 .is_leadership_moving = leadership_moves(l) && !is_leaderless,
                                  .voters = now->voters,
                                  .need = now->need,
                                  .reachable = lacks_report ? HEALTH_UNKNOWN : now->tally.reachable,
-                                 .unable = now->tally.reachable - now->tally.able,
-                                 .low = now->tally.able - now->tally.healthy,
-                                 .unlinked = l->out->unlinked,
+                                 .unable = now->tally.reachable - now->tally.writable,
+                                 .low = now->tally.writable - now->tally.healthy,
+                                 .tolerance_lost_to_links = l->out->tolerance_lost_to_links,
                                  .proving_ms = l->in->proving_ms,
                                  .disk = peer_disk_text(l->in->disk),
                                  .has_bad_files = has_bad_files(l->node, l->self, l->in->disk),
@@ -169,7 +169,7 @@ static void find_differences(const struct scan_context *l)
                                                [HEALTH_APPLICATIONS] = reported.applications,
                                                [HEALTH_LOCKS] = reported.locks,
                                                [HEALTH_REPLACE_AFTER] = reported.replace_after_ms},
-                                              node_has_namesake(l->node, id)};
+                                              node_name_is_ambiguous(l->node, id)};
     }
     for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
         text.size = 0;
@@ -209,7 +209,7 @@ static bool is_listed(const struct scan_context *l, const struct peer_finding *f
     return f->code != PROBLEM_LOST_MEMBERS_RUN && (!l->list->is_partial || f->by == l->self);
 }
 
-void members_find(const struct scan_context *l)
+void members_find_problems(const struct scan_context *l)
 {
     const struct peer_finding *f;
 

@@ -23,9 +23,9 @@ static void find_sites(const struct scan_context *l)
         const struct problem_draft draft = {.code = PROBLEM_SITE_HOLDS_QUORUM,
                                             .subject = problem_subject(sites.of_voters[i])};
 
-        if (sites_need_first(&sites, i)) {
+        if (sites_is_first_of_critical(&sites, i)) {
             text.size = 0;
-            sites_put_need(&sites, sites.of_voters[i], &text);
+            sites_describe_critical(&sites, sites.of_voters[i], &text);
             problem_add(l->list, &draft, "%s", buf_str(&text));
         }
     }
@@ -182,7 +182,7 @@ static void find_lost(const struct scan_context *l)
     buf_done(&names);
 }
 
-void quorum_find(const struct scan_context *l)
+void quorum_find_problems(const struct scan_context *l)
 {
     if (!l->list->is_partial) {
         find_lost(l);

@@ -45,7 +45,7 @@ void quorum_loss_begin_scan(const struct scan_context *l)
 /* Records that the quorum is missing, once that problem has become critical. */
 static void record_loss(const struct scan_context *l)
 {
-    const bool is_missing = l->members->tally.able < l->members->need;
+    const bool is_missing = l->members->tally.writable < l->members->need;
 
     PROBLEM_EACH (p, l->list) {
         if (p->code == PROBLEM_NO_QUORUM && p->has_lasted && is_missing) {

@@ -17,7 +17,7 @@ static uint64_t key_of_term(raft_term term)
     return problem_key(PROBLEM_NO_LEADER, problem_subject(nullptr), 0) + term;
 }
 
-uint64_t outage_unled_ms(const struct scan_context *l)
+uint64_t outage_leaderless_ms(const struct scan_context *l)
 {
     uint64_t age_ms;
 
@@ -33,19 +33,19 @@ static void find_change(struct scan_context *l)
     const struct service_table *t = l->services;
     const bool leads = l->members->by == l->self, is_new_term = t->term != l->public.term;
     const uint64_t gap_ms =
-        t->term ? (uint64_t)((service_time)l->in->now - t->polled_at) : outage_unled_ms(l);
+        t->term ? (uint64_t)((service_time)l->in->now - t->polled_at) : outage_leaderless_ms(l);
 
     if (!leads && l->leader_ms >= OUTAGE_NEW_LEADER_MS) {
         return;
     }
     l->is_first = !t->term;
-    l->unled_ms = is_new_term || (leads && l->scan->was_partial) ? gap_ms : 0;
+    l->leaderless_ms = is_new_term || (leads && l->scan->was_partial) ? gap_ms : 0;
     /* If a poll and a term were missed, an election has preceded the last handover. */
-    const bool has_missed_term = l->public.term > t->term + 1 && l->unled_ms > SCAN_INTERVAL_MS;
+    const bool has_missed_term = l->public.term > t->term + 1 && l->leaderless_ms > SCAN_INTERVAL_MS;
     l->follows_election =
-        t->term && (l->unled_ms > SERVICE_SETTLE_MS + SCAN_INTERVAL_MS || has_missed_term ||
+        t->term && (l->leaderless_ms > SERVICE_SETTLE_MS + SCAN_INTERVAL_MS || has_missed_term ||
                     (is_new_term && !node_was_handed_over(l->node)));
-    l->follows_hand_over = t->term && is_new_term && !l->follows_election;
+    l->follows_handover = t->term && is_new_term && !l->follows_election;
 }
 
 /* ---- Outages from before this process ---- */
@@ -109,7 +109,7 @@ void services_begin_scan(struct scan_context *l)
         find_change(l);
         l->services->polls++;
         if (l->services->term == 0) {
-            l->services->began_at = scan_time(l) - (service_time)l->unled_ms;
+            l->services->began_at = scan_time(l) - (service_time)l->leaderless_ms;
         }
     }
     start_times->has_new_leader = l->leader_ms < OUTAGE_NEW_LEADER_MS;
@@ -231,7 +231,7 @@ static uint64_t recalled_ms(const struct scan_context *l, const struct service_s
                : service_counted_ms(s, scan_time(l));
 }
 
-void services_recall(const struct scan_context *l, uint64_t key, struct problem_draft draft)
+void services_add_last_known(const struct scan_context *l, uint64_t key, struct problem_draft draft)
 {
     const struct service_record *r = services_get(l->services, key);
 
@@ -245,7 +245,7 @@ void services_recall(const struct scan_context *l, uint64_t key, struct problem_
                     kind_of(&draft), problem_name(draft.subject).text);
     } else if (r && r->status.state == SERVICE_UNCONFIRMED && !lacks_leader_critically(l->list)) {
         draft = services_draft(l, r, draft);
-        draft.lasted_ms = service_age_ms(&r->status, SERVICE_DOUBTED, scan_time(l));
+        draft.lasted_ms = service_age_ms(&r->status, SERVICE_UNCONFIRMED_SINCE, scan_time(l));
         problem_add(
             l->list, &draft,
             "the holder of the %s %s had not been heard from when this member last had a leader",

@@ -4,8 +4,8 @@
 
 /* Each function adds one family of problems. Among equally bad problems, the list keeps this
  * order. */
-static void (*const families[])(const struct scan_context *l) = {applications_find, locks_find,
-                                                         members_find, quorum_find, jobs_find};
+static void (*const families[])(const struct scan_context *l) = {applications_find_problems, locks_find_problems,
+                                                         members_find_problems, quorum_find_problems, jobs_find_problems};
 
 struct sentences { /* texts that the health facts borrow */
     struct buf reason, quota, advice, services;
@@ -45,7 +45,7 @@ static void find_all_problems(const struct scan_context *l, struct buf *line)
 
     members_facts(l, members, &facts);
     add_sentences(l, &sentences, &facts);
-    health_find(&facts, l->list);
+    health_find_problems(&facts, l->list);
     for (size_t i = 0; i < sizeof families / sizeof *families; i++) {
         families[i](l);
     }

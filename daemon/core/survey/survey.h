@@ -62,7 +62,7 @@ struct scan_result {
     struct problem_list problems;
     struct health health;
     struct node_health members;
-    uint32_t unlinked;                                        /* as in struct health_facts */
+    uint32_t tolerance_lost_to_links;                                        /* as in struct health_facts */
     bool is_unsettled;                                        /* as in struct node_links */
     char differences[HEALTH_SETTINGS][PROBLEM_TEXT_SIZE / 2]; /* "" if all members agree */
     uint64_t applications_down; /* a bit for each column of node_applications() that is down */

@@ -116,14 +116,14 @@ static int request_check(const Raftd__Admin__Request *m, size_t value_size,
     return 0;
 }
 
-static Raftd__Admin__Run *run_view(const struct admin_run *r, Raftd__Admin__Run *m)
+static Raftd__Admin__Run *run_encode(const struct admin_run *r, Raftd__Admin__Run *m)
 {
     raftd__admin__run__init(m);
     RUN_NUMBERS(ENCODE_NUMBER);
     return r->id ? m : NULL;
 }
 
-static void run_build(const Raftd__Admin__Run *m, struct admin_run *r)
+static void run_decode(const Raftd__Admin__Run *m, struct admin_run *r)
 {
     if (m && m->id) {
         RUN_NUMBERS(DECODE_NUMBER);
@@ -158,7 +158,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
         m->fence_presence_case = RAFTD__ADMIN__REQUEST__FENCE_PRESENCE_FENCE;
         m->fence = r->fence;
     }
-    m->run = run_view(&r->run, &run);
+    m->run = run_encode(&r->run, &run);
     if (r->after_set) {
         m->after_presence_case = RAFTD__ADMIN__REQUEST__AFTER_PRESENCE_AFTER;
         m->after = r->after;
@@ -182,7 +182,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
     return 0;
 }
 
-static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
+static void request_from_message(const Raftd__Admin__Request *m, const struct frame *f,
                           struct admin_request *r)
 {
     const ProtobufCBinaryData *cgroup = m->linger_ms ? &m->lingering_cgroup : &m->cgroup;
@@ -201,7 +201,7 @@ static void request_build(const Raftd__Admin__Request *m, const struct frame *f,
     REQUEST_NUMBERS(DECODE_NUMBER);
     REQUEST_TEXTS(DECODE_TEXT);
     REQUEST_BLOBS(DECODE_BLOB);
-    run_build(m->run, &r->run);
+    run_decode(m->run, &r->run);
     if (m->key_presence_case == RAFTD__ADMIN__REQUEST__KEY_PRESENCE_KEY) {
         r->key = blob_copy(m->key.data, m->key.len);
     }
@@ -215,7 +215,7 @@ int admin_request_decode(const struct frame *f, struct admin_request *out)
     const Raftd__Admin__Request *m = arena_unpack(&arena, &raftd__admin__request__descriptor, f);
     int err = m ? request_check(m, f->payload_size, out) : -RD_EPROTOCOL;
     if (err == 0) {
-        request_build(m, f, out);
+        request_from_message(m, f, out);
     }
     arena_done(&arena);
     return err;
@@ -233,7 +233,7 @@ static ProtobufCBinaryData message_view(const char *message, char **memory)
         return whole;
     }
     *memory = mem_dup(message, whole.len);
-    return field_view(*memory, field_mend_text(*memory, whole.len, ADMIN_MESSAGE_MAX));
+    return field_view(*memory, field_repair_utf8(*memory, whole.len, ADMIN_MESSAGE_MAX));
 }
 
 int admin_reply_put(struct buf *out, uint64_t id, int code, bool more, uint32_t leader,
@@ -250,7 +250,7 @@ int admin_reply_put(struct buf *out, uint64_t id, int code, bool more, uint32_t 
     }
     raftd__admin__reply__init(&m);
     m.id = id;
-    m.code = field_is_code(number) ? number : RD_EINVALID;
+    m.code = field_is_error_code(number) ? number : RD_EINVALID;
     m.more = more;
     m.leader = leader;
     if (message) {
@@ -281,7 +281,7 @@ int admin_reply_decode(const struct frame *f, struct admin_reply *out)
     if (err == 0) {
         *out = (struct admin_reply){
             .id = m->id,
-            .code = field_is_code(m->code) ? -(int)m->code : -RD_EINVALID,
+            .code = field_is_error_code(m->code) ? -(int)m->code : -RD_EINVALID,
             .more = m->more != 0,
             .leader = m->leader,
             .message = field_copy_blob(m->message.data, m->message.len),

@@ -40,14 +40,14 @@ struct admin_run { /* a run of a job of `raftctl once` */
     bool retry, not_started, monthly;
 };
 
-enum { ADMIN_TAGS_MAX = 8 };
+enum { ADMIN_ETAGS_MAX = 8 };
 
 /* The revisions that an HTTP If-Match or If-None-Match header lists. They are not sent over the
  * admin socket. */
 struct admin_etags {
-    bool is_given, is_any; /* is_any: the header matches every revision */
+    bool is_given, matches_any; /* matches_any: the header matches every revision */
     uint8_t count;
-    uint64_t revisions[ADMIN_TAGS_MAX];
+    uint64_t revisions[ADMIN_ETAGS_MAX];
 };
 
 struct admin_conditions {

@@ -56,7 +56,7 @@ static void *arena_alloc(void *data, size_t size)
     return p;
 }
 
-static void arena_forget(void *data, void *p)
+static void arena_free_noop(void *data, void *p)
 {
     (void)data; /* arena_done() frees everything */
     (void)p;
@@ -64,7 +64,7 @@ static void arena_forget(void *data, void *p)
 
 void arena_init(struct arena *a, size_t cap)
 {
-    a->allocator = (ProtobufCAllocator){arena_alloc, arena_forget, a};
+    a->allocator = (ProtobufCAllocator){arena_alloc, arena_free_noop, a};
     a->at = a->first;
     a->left = cap < ARENA_FIRST ? cap / ARENA_ALIGN * ARENA_ALIGN : ARENA_FIRST;
     a->budget = cap - a->left;

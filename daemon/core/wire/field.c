@@ -48,7 +48,7 @@ bool field_is_uuid(const ProtobufCBinaryData *b)
     return b->len == 0 || uuid_is_set(&u);
 }
 
-bool field_is_number(uint64_t v)
+bool field_is_in_range(uint64_t v)
 {
     return v <= FIELD_NUMBER_MAX;
 }
@@ -78,7 +78,7 @@ struct blob *field_copy_blob(const uint8_t *data, size_t size)
 
 /* Returns the length of the incomplete UTF-8 character at the end of the text, or 0 if there is
  * none. */
-static size_t broken_tail(const char *text, size_t size)
+static size_t partial_character_size(const char *text, size_t size)
 {
     for (size_t back = 1; back <= 3 && back <= size; back++) {
         uint8_t c = (uint8_t)text[size - back];
@@ -93,14 +93,14 @@ static size_t broken_tail(const char *text, size_t size)
     return 0;
 }
 
-size_t field_mend_text(char *text, size_t size, size_t size_max)
+size_t field_repair_utf8(char *text, size_t size, size_t size_max)
 {
     size_t keep = min_u64(size, size_max);
 
     if (utf8_is_valid(text, keep)) {
         return keep;
     }
-    size_t tail = broken_tail(text, keep);
+    size_t tail = partial_character_size(text, keep);
     if (utf8_is_valid(text, keep - tail)) {
         return keep - tail;
     }
@@ -112,14 +112,14 @@ size_t field_mend_text(char *text, size_t size, size_t size_max)
     return keep;
 }
 
-ProtobufCBinaryData field_mended(char *text, size_t array_size)
+ProtobufCBinaryData field_repaired_text(char *text, size_t array_size)
 {
-    size_t size = field_mend_text(text, field_text(text, array_size).len, array_size - 1);
+    size_t size = field_repair_utf8(text, field_text(text, array_size).len, array_size - 1);
 
     return field_view(text, size);
 }
 
-bool field_is_code(uint32_t number)
+bool field_is_error_code(uint32_t number)
 {
     switch (number) {
     case 0:

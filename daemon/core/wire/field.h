@@ -33,7 +33,7 @@ bool field_text_fits(const ProtobufCBinaryData *b, size_t array_size);
  * zero. */
 bool field_is_uuid(const ProtobufCBinaryData *b);
 /* Returns true if `v` is at most FIELD_NUMBER_MAX. */
-bool field_is_number(uint64_t v);
+bool field_is_in_range(uint64_t v);
 
 /* Copies the text into `out` and adds a NUL. The caller has checked that it fits. */
 void field_copy_text(const ProtobufCBinaryData *b, char *out);
@@ -46,14 +46,14 @@ struct blob *field_copy_blob(const uint8_t *data, size_t size);
  * Otherwise text that was truncated inside a character would make the receiver close the
  * connection. An incomplete character at the end is removed. If the rest is still not UTF-8, each
  * byte above 0x7f becomes '?'. */
-size_t field_mend_text(char *text, size_t size, size_t size_max);
+size_t field_repair_utf8(char *text, size_t size, size_t size_max);
 
-/* Repairs the string in the array with field_mend_text(), and wraps it as a protobuf field without
+/* Repairs the string in the array with field_repair_utf8(), and wraps it as a protobuf field without
  * copying it. */
-ProtobufCBinaryData field_mended(char *text, size_t array_size);
+ProtobufCBinaryData field_repaired_text(char *text, size_t array_size);
 
 /* Returns true if the number is 0 or an error number from base/err.h. */
-bool field_is_code(uint32_t number);
+bool field_is_error_code(uint32_t number);
 
 /* Appends the head and the envelope of a frame, and reserves `payload_size` bytes after them.
  * Returns the position that frame_end() needs. */

@@ -115,7 +115,7 @@ void frame_end(struct buf *out, size_t at)
     memcpy(out->data + at, &le, sizeof le);
 }
 
-void frame_check_head(uint8_t *frame)
+void frame_add_head_crc(uint8_t *frame)
 {
     frame[FRAME_FLAGS_AT] = FRAME_CHECKED | head_crc(frame);
 }

@@ -58,6 +58,6 @@ void frame_header_end(struct buf *out, size_t at);
 void frame_end(struct buf *out, size_t at);
 
 /* Adds the CRC-7 to the head of a complete frame. Use it only for peers that support this check. */
-void frame_check_head(uint8_t *frame);
+void frame_add_head_crc(uint8_t *frame);
 
 #endif

@@ -4,23 +4,23 @@
 #include "base/err.h"
 #include "core/wire/peer_internal.h"
 
-SAME(PEER_CHANGE_ADD, RAFTD__PEER__CHANGE_KIND__ADD);
-SAME(PEER_CHANGE_PROMOTE, RAFTD__PEER__CHANGE_KIND__PROMOTE);
-SAME(PEER_CHANGE_DEMOTE, RAFTD__PEER__CHANGE_KIND__DEMOTE);
-SAME(PEER_CHANGE_REMOVE, RAFTD__PEER__CHANGE_KIND__REMOVE);
-SAME(PEER_CHANGE_TRANSFER, RAFTD__PEER__CHANGE_KIND__TRANSFER);
-SAME(PEER_CHANGE_ADDRESS, RAFTD__PEER__CHANGE_KIND__ADDRESS);
-SAME(PEER_CHANGE_INVITE, RAFTD__PEER__CHANGE_KIND__INVITE);
-SAME(PEER_CHANGE_DIALLING, RAFTD__PEER__CHANGE_STEP__DIALLING);
-SAME(PEER_CHANGE_COMMITTING, RAFTD__PEER__CHANGE_STEP__COMMITTING);
-SAME(PEER_CHANGE_CATCHING_UP, RAFTD__PEER__CHANGE_STEP__CATCHING_UP);
-SAME(PEER_CHANGE_HANDING_OVER, RAFTD__PEER__CHANGE_STEP__HANDING_OVER);
-SAME(PEER_CHANGE_DONE, RAFTD__PEER__CHANGE_STEP__DONE);
-SAME(PEER_CHANGE_REFUSED, RAFTD__PEER__CHANGE_STEP__REFUSED);
-SAME(0, RAFTD__PEER__ROLE__NO_MEMBER);
-SAME(RAFT_LEARNER, RAFTD__PEER__ROLE__LEARNER);
-SAME(RAFT_VOTER, RAFTD__PEER__ROLE__VOTER);
-#undef SAME
+ASSERT_SAME_VALUE(PEER_CHANGE_ADD, RAFTD__PEER__CHANGE_KIND__ADD);
+ASSERT_SAME_VALUE(PEER_CHANGE_PROMOTE, RAFTD__PEER__CHANGE_KIND__PROMOTE);
+ASSERT_SAME_VALUE(PEER_CHANGE_DEMOTE, RAFTD__PEER__CHANGE_KIND__DEMOTE);
+ASSERT_SAME_VALUE(PEER_CHANGE_REMOVE, RAFTD__PEER__CHANGE_KIND__REMOVE);
+ASSERT_SAME_VALUE(PEER_CHANGE_TRANSFER, RAFTD__PEER__CHANGE_KIND__TRANSFER);
+ASSERT_SAME_VALUE(PEER_CHANGE_ADDRESS, RAFTD__PEER__CHANGE_KIND__ADDRESS);
+ASSERT_SAME_VALUE(PEER_CHANGE_INVITE, RAFTD__PEER__CHANGE_KIND__INVITE);
+ASSERT_SAME_VALUE(PEER_CHANGE_DIALLING, RAFTD__PEER__CHANGE_STEP__DIALLING);
+ASSERT_SAME_VALUE(PEER_CHANGE_COMMITTING, RAFTD__PEER__CHANGE_STEP__COMMITTING);
+ASSERT_SAME_VALUE(PEER_CHANGE_CATCHING_UP, RAFTD__PEER__CHANGE_STEP__CATCHING_UP);
+ASSERT_SAME_VALUE(PEER_CHANGE_HANDING_OVER, RAFTD__PEER__CHANGE_STEP__HANDING_OVER);
+ASSERT_SAME_VALUE(PEER_CHANGE_DONE, RAFTD__PEER__CHANGE_STEP__DONE);
+ASSERT_SAME_VALUE(PEER_CHANGE_REFUSED, RAFTD__PEER__CHANGE_STEP__REFUSED);
+ASSERT_SAME_VALUE(0, RAFTD__PEER__ROLE__NO_MEMBER);
+ASSERT_SAME_VALUE(RAFT_LEARNER, RAFTD__PEER__ROLE__LEARNER);
+ASSERT_SAME_VALUE(RAFT_VOTER, RAFTD__PEER__ROLE__VOTER);
+#undef ASSERT_SAME_VALUE
 
 /* ---- The change ---- */
 
@@ -33,9 +33,9 @@ static bool change_is_valid(const Raftd__Peer__Change *m)
 {
     int kind = (int)m->kind; /* any value may arrive, so compare it as a number */
 
-    return field_is_number(m->incarnation) && m->seq > 0 && field_is_number(m->seq) &&
+    return field_is_in_range(m->incarnation) && m->seq > 0 && field_is_in_range(m->seq) &&
            kind >= PEER_CHANGE_ADD && kind <= PEER_CHANGE_INVITE &&
-           (m->id != 0 || kind == PEER_CHANGE_TRANSFER) && field_is_number(m->term) &&
+           (m->id != 0 || kind == PEER_CHANGE_TRANSFER) && field_is_in_range(m->term) &&
            field_text_fits(&m->address, RAFT_ADDRESS_SIZE) &&
            field_text_fits(&m->name, PEER_NAME_SIZE) &&
            (m->address.len > 0) == (kind == PEER_CHANGE_ADD || kind >= PEER_CHANGE_ADDRESS);
@@ -49,10 +49,10 @@ void peer_change_encode(const struct peer_change *c, struct buf *out)
     COPY_FIELDS(CHANGE_FIELDS, &m, c);
     m.patience_ms = c->timeout_ms;
     m.kind = (Raftd__Peer__ChangeKind)c->kind;
-    m.address = field_mended(copy.address, sizeof copy.address);
-    m.name = field_mended(copy.name, sizeof copy.name);
+    m.address = field_repaired_text(copy.address, sizeof copy.address);
+    m.name = field_repaired_text(copy.name, sizeof copy.name);
     rd_assert(change_is_valid(&m));
-    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE, &m.base, 0, out));
+    peer_frame_end(out, peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE, &m.base, 0, out));
 }
 
 int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
@@ -83,11 +83,11 @@ static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
     int step = (int)m->step;
     int role = (int)m->role;
 
-    return field_is_number(m->incarnation) && m->seq > 0 && field_is_number(m->seq) &&
+    return field_is_in_range(m->incarnation) && m->seq > 0 && field_is_in_range(m->seq) &&
            step >= PEER_CHANGE_DIALLING && step <= PEER_CHANGE_REFUSED &&
-           (m->code != 0) == (step == PEER_CHANGE_REFUSED) && field_is_number(m->index) &&
+           (m->code != 0) == (step == PEER_CHANGE_REFUSED) && field_is_in_range(m->index) &&
            role >= RAFTD__PEER__ROLE__NO_MEMBER && role <= RAFT_VOTER &&
-           field_is_number(m->match) && field_is_number(m->last) && field_is_number(m->term) &&
+           field_is_in_range(m->match) && field_is_in_range(m->last) && field_is_in_range(m->term) &&
            field_text_fits(&m->why, PEER_WHY_SIZE);
 }
 
@@ -96,14 +96,14 @@ void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out
     Raftd__Peer__ChangeReply m = RAFTD__PEER__CHANGE_REPLY__INIT;
     struct peer_change_reply copy = *r;
 
-    rd_assert(r->code <= 0 && field_is_code((uint32_t)-r->code));
+    rd_assert(r->code <= 0 && field_is_error_code((uint32_t)-r->code));
     COPY_FIELDS(REPLY_FIELDS, &m, r);
     m.step = (Raftd__Peer__ChangeStep)r->step;
     m.code = (uint32_t)-r->code;
     m.role = (Raftd__Peer__Role)r->role;
-    m.why = field_mended(copy.why, sizeof copy.why);
+    m.why = field_repaired_text(copy.why, sizeof copy.why);
     rd_assert(reply_is_valid(&m));
-    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY, &m.base, 0, out));
+    peer_frame_end(out, peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY, &m.base, 0, out));
 }
 
 int peer_change_reply_decode(const Raftd__Peer__ChangeReply *m, const struct frame *frame,
@@ -116,7 +116,7 @@ int peer_change_reply_decode(const Raftd__Peer__ChangeReply *m, const struct fra
     COPY_FIELDS(REPLY_FIELDS, r, m);
     r->step = (enum peer_change_step)m->step;
     /* A newer leader may send an unknown error number. Its message still says what is wrong. */
-    r->code = field_is_code(m->code) ? -(int)m->code : -RD_EINVALID;
+    r->code = field_is_error_code(m->code) ? -(int)m->code : -RD_EINVALID;
     r->role = (enum raft_role)m->role;
     field_copy_text(&m->why, r->why);
     *out = (struct peer_msg){.type = PEER_CHANGE_REPLY, .change_reply = r};

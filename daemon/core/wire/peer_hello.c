@@ -5,7 +5,7 @@
 #include "core/wire/peer_internal.h"
 
 /* Upper bounds for the parts of a hello. The longest hello without bindings fits into a frame, and
- * so does the longest without the member list. If a hello with both does not fit, omit_next() drops
+ * so does the longest without the member list. If a hello with both does not fit, omit_least_important() drops
  * optional fields. Each field needs 3 bytes for its tag and length. */
 enum {
     HELLO_TLS_MAX = 3 + 2 * (1 + 1) + 2 * (1 + 6) + (1 + 8) + 2 + 8 * PEER_TRUSTS_MAX,
@@ -34,10 +34,10 @@ static_assert(HELLO_REST_MAX + HELLO_BINDINGS_MAX + HELLO_FOUND_MAX <= FRAME_HEL
 
 static bool binding_is_valid(const Raftd__Peer__Binding *b)
 {
-    return b->id != 0 && field_is_uuid(&b->store) && field_is_number(b->seen_term) &&
-           field_is_number(b->seen_index) && b->seen_log_term <= b->seen_term &&
-           field_text_fits(&b->name, PEER_NAME_SIZE) && field_is_number(b->name_session) &&
-           field_is_number(b->name_incarnation) && field_text_fits(&b->site, PEER_NAME_SIZE);
+    return b->id != 0 && field_is_uuid(&b->store) && field_is_in_range(b->seen_term) &&
+           field_is_in_range(b->seen_index) && b->seen_log_term <= b->seen_term &&
+           field_text_fits(&b->name, PEER_NAME_SIZE) && field_is_in_range(b->name_session) &&
+           field_is_in_range(b->name_incarnation) && field_text_fits(&b->site, PEER_NAME_SIZE);
 }
 
 static bool bindings_are_valid(const Raftd__Peer__Hello *m)
@@ -55,7 +55,7 @@ static bool bindings_are_valid(const Raftd__Peer__Hello *m)
     return true;
 }
 
-static bool found_is_valid(const Raftd__Peer__Hello *m)
+static bool found_addresses_are_valid(const Raftd__Peer__Hello *m)
 {
     for (size_t i = 0; i < m->n_found; i++) {
         const Raftd__Peer__Found *f = m->found[i];
@@ -79,8 +79,8 @@ static bool tls_is_valid(const Raftd__Peer__Tls *m)
 static bool hello_is_valid(const Raftd__Peer__Hello *m)
 {
     return field_is_uuid(&m->cluster) && m->id != 0 && m->store.len > 0 &&
-           field_is_uuid(&m->store) && field_is_number(m->incarnation) &&
-           field_is_number(m->session) && field_is_number(m->membership_index) &&
+           field_is_uuid(&m->store) && field_is_in_range(m->incarnation) &&
+           field_is_in_range(m->session) && field_is_in_range(m->membership_index) &&
            m->protocol_min > 0 && m->protocol_min <= m->protocol_max &&
            m->protocol_max <= UINT16_MAX && field_text_fits(&m->name, PEER_NAME_SIZE) &&
            field_text_fits(&m->site, PEER_NAME_SIZE) && field_text_fits(&m->uri, PEER_URI_SIZE) &&
@@ -90,7 +90,7 @@ static bool hello_is_valid(const Raftd__Peer__Hello *m)
            field_text_fits(&m->cluster_name, PEER_NAME_SIZE) &&
            field_text_fits(&m->member_list, PEER_MEMBER_LIST_SIZE) &&
            m->n_bindings <= RAFT_MEMBERS_MAX && bindings_are_valid(m) &&
-           m->n_found <= PEER_FOUND_MAX && found_is_valid(m) && tls_is_valid(m->tls) &&
+           m->n_found <= PEER_FOUND_MAX && found_addresses_are_valid(m) && tls_is_valid(m->tls) &&
            m->trial <= PEER_TRIAL_ANSWER;
 }
 
@@ -99,15 +99,15 @@ static void binding_pack(struct peer_binding *from, Raftd__Peer__Binding *to)
     raftd__peer__binding__init(to);
     to->id = from->id;
     to->store = field_uuid(&from->store);
-    to->seen_process = from->seen.process;
-    to->seen_term = from->seen.term;
-    to->seen_index = from->seen.index;
-    to->seen_log_term = from->seen.log_term;
-    to->seen_vote = from->seen.voted;
-    to->name = field_mended(from->name.text, sizeof from->name.text);
+    to->seen_process = from->promises.process;
+    to->seen_term = from->promises.term;
+    to->seen_index = from->promises.index;
+    to->seen_log_term = from->promises.log_term;
+    to->seen_vote = from->promises.voted;
+    to->name = field_repaired_text(from->name.text, sizeof from->name.text);
     to->name_session = from->name.session;
     to->name_incarnation = from->name.incarnation;
-    to->site = field_mended(from->name.site.text, sizeof from->name.site.text);
+    to->site = field_repaired_text(from->name.site.text, sizeof from->name.site.text);
     to->site_edition = from->name.site.edition;
 }
 
@@ -115,7 +115,7 @@ static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding
 {
     to->id = from->id;
     to->store = field_copy_uuid(&from->store);
-    to->seen = (struct peer_promises){.process = from->seen_process,
+    to->promises = (struct peer_promises){.process = from->seen_process,
                                     .term = from->seen_term,
                                     .index = from->seen_index,
                                     .log_term = from->seen_log_term,
@@ -135,8 +135,8 @@ static Raftd__Peer__Tls *tls_pack(struct peer_tls *from, Raftd__Peer__Tls *to)
     to->valid_from = from->valid_from;
     to->valid_until = from->valid_until;
     to->signer = from->signer;
-    to->trusts = from->trusts;
-    while (to->n_trusts < PEER_TRUSTS_MAX && from->trusts[to->n_trusts]) {
+    to->trusts = from->trusted_cas;
+    while (to->n_trusts < PEER_TRUSTS_MAX && from->trusted_cas[to->n_trusts]) {
         to->n_trusts++;
     }
     return from->mode ? to : NULL;
@@ -154,7 +154,7 @@ static void tls_unpack(const Raftd__Peer__Tls *from, struct peer_tls *to)
     to->valid_until = from->valid_until;
     to->signer = from->signer;
     for (size_t i = 0; i < from->n_trusts && from->trusts[i]; i++) {
-        to->trusts[i] = from->trusts[i];
+        to->trusted_cas[i] = from->trusts[i];
     }
 }
 
@@ -175,7 +175,7 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     for (uint32_t i = 0; i < h->found_count; i++) {
         raftd__peer__found__init(&found[i]);
         found[i].id = h->found[i].id;
-        found[i].address = field_mended(h->found[i].address, sizeof h->found[i].address);
+        found[i].address = field_repaired_text(h->found[i].address, sizeof h->found[i].address);
         found_pointers[i] = &found[i];
     }
     m.cluster = field_uuid(&h->cluster);
@@ -186,21 +186,21 @@ static void hello_pack(struct peer_hello *h, struct buf *out)
     m.disk = (Raftd__Peer__Disk)h->disk;
     m.trial = h->trial;
     m.tls = tls_pack(&h->tls, &tls);
-    m.name = field_mended(h->name, sizeof h->name);
-    m.site = field_mended(h->site.text, sizeof h->site.text);
+    m.name = field_repaired_text(h->name, sizeof h->name);
+    m.site = field_repaired_text(h->site.text, sizeof h->site.text);
     m.site_edition = h->site.edition;
-    m.uri = field_mended(h->uri, sizeof h->uri);
-    m.api_url = field_mended(h->api_url, sizeof h->api_url);
-    m.address = field_mended(h->address, sizeof h->address);
-    m.version = field_mended(h->version, sizeof h->version);
-    m.cluster_name = field_mended(h->cluster_name, sizeof h->cluster_name);
-    m.member_list = field_mended(h->member_list, sizeof h->member_list);
+    m.uri = field_repaired_text(h->uri, sizeof h->uri);
+    m.api_url = field_repaired_text(h->api_url, sizeof h->api_url);
+    m.address = field_repaired_text(h->address, sizeof h->address);
+    m.version = field_repaired_text(h->version, sizeof h->version);
+    m.cluster_name = field_repaired_text(h->cluster_name, sizeof h->cluster_name);
+    m.member_list = field_repaired_text(h->member_list, sizeof h->member_list);
     m.n_bindings = h->bindings_count;
     m.bindings = pointers;
     m.n_found = h->found_count;
     m.found = found_pointers;
     rd_assert(hello_is_valid(&m));
-    peer_end(out, peer_begin(RAFTD__PEER__ENVELOPE__BODY_HELLO, &m.base, 0, out));
+    peer_frame_end(out, peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_HELLO, &m.base, 0, out));
 }
 
 /* Clears the text. Returns false if it was already empty. */
@@ -247,7 +247,7 @@ static bool omit_site(struct peer_hello *h)
     return had_one;
 }
 
-static bool omit_found(struct peer_hello *h)
+static bool omit_found_address(struct peer_hello *h)
 {
     const bool is_full = h->found_count == PEER_FOUND_MAX;
 
@@ -258,10 +258,10 @@ static bool omit_found(struct peer_hello *h)
 /* Shortens a hello that is too long by dropping the least important field that it still has.
  * Returns false if nothing is left to drop. The member list goes first, because a node with
  * bindings is in a cluster, and so its list is ignored. */
-static bool omit_next(struct peer_hello *h)
+static bool omit_least_important(struct peer_hello *h)
 {
     return omit_text(h->member_list) || omit_name(h, true) || omit_name(h, false) ||
-           omit_text(h->api_url) || omit_settings(h) || omit_site(h) || omit_found(h);
+           omit_text(h->api_url) || omit_settings(h) || omit_site(h) || omit_found_address(h);
 }
 
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
@@ -270,7 +270,7 @@ void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
     size_t at = out->size;
 
     hello_pack(&copy, out);
-    while (out->size - at > FRAME_HELLO_MAX && omit_next(&copy)) {
+    while (out->size - at > FRAME_HELLO_MAX && omit_least_important(&copy)) {
         out->size = at;
         hello_pack(&copy, out);
     }

@@ -8,7 +8,7 @@
 
 /* Asserts that a value of our enum equals the protobuf value, so that it can be sent without
  * conversion. */
-#define SAME(ours, theirs) static_assert((int)(ours) == (int)(theirs), #ours)
+#define ASSERT_SAME_VALUE(ours, theirs) static_assert((int)(ours) == (int)(theirs), #ours)
 
 /* COPY_FIELDS copies the fields that have the same name in our struct and in its protobuf message,
  * in either direction. FIELDS(X) has X(name) for each of them. */
@@ -21,8 +21,8 @@
     } while (0)
 
 /* Starts a peer frame: appends its head and an envelope with `body`, and reserves `payload_size`
- * bytes. Returns the position to pass to peer_end() after the payload. */
-static inline size_t peer_begin(Raftd__Peer__Envelope__BodyCase kind, ProtobufCMessage *body,
+ * bytes. Returns the position to pass to peer_frame_end() after the payload. */
+static inline size_t peer_frame_begin(Raftd__Peer__Envelope__BodyCase kind, ProtobufCMessage *body,
                                 size_t payload_size, struct buf *out)
 {
     Raftd__Peer__Envelope e = RAFTD__PEER__ENVELOPE__INIT;
@@ -41,10 +41,10 @@ static inline enum peer_disk peer_disk_unpack(Raftd__Peer__Disk disk)
 }
 
 /* Completes the frame that starts at position `at` of `out`, by setting its length and checksum. */
-void peer_end(struct buf *out, size_t at);
+void peer_frame_end(struct buf *out, size_t at);
 /* Verifies the checksum of a peer frame. Returns 0 if it is correct or absent, and otherwise
  * -RD_ECORRUPT. */
-int peer_sum_check(const struct frame *frame, const Raftd__Peer__Envelope *e);
+int peer_checksum_verify(const struct frame *frame, const Raftd__Peer__Envelope *e);
 
 void peer_hello_encode(const struct peer_hello *hello, struct buf *out);
 int peer_hello_decode(const Raftd__Peer__Hello *m, const struct frame *frame, struct peer_msg *out);

@@ -20,21 +20,21 @@ void peer_leases_encode(const struct peer_leases *l, struct buf *out)
     m.process = l->process;
     m.reply = l->is_reply;
     size_t at =
-        peer_begin(RAFTD__PEER__ENVELOPE__BODY_LEASES, &m.base, (size_t)l->count * ITEM_SIZE, out);
+        peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_LEASES, &m.base, (size_t)l->count * ITEM_SIZE, out);
     for (const struct peer_lease *item = l->items; item < l->items + l->count; item++) {
         rd_assert(item_is_valid(l, item));
         buf_put_u64(out, item->seq);
         buf_put_u64(out, item->id);
         buf_put_u64(out, item->ttl_s);
         buf_put_u64(out, item->remaining_ms);
-        buf_put_u8(out, (uint8_t)((item->keep ? KEEP : 0) | (item->is_ending ? ENDING : 0) |
+        buf_put_u8(out, (uint8_t)((item->renews ? KEEP : 0) | (item->is_ending ? ENDING : 0) |
                                   (item->is_evicted ? EVICTED : 0) |
-                                  (item->is_outdated ? OUTDATED : 0) | (item->binds ? BINDS : 0)));
+                                  (item->is_outdated ? OUTDATED : 0) | (item->binds_later_leaders ? BINDS : 0)));
     }
-    peer_end(out, at);
+    peer_frame_end(out, at);
 }
 
-static bool take_item(struct cursor *c, struct peer_leases *l)
+static bool decode_item(struct cursor *c, struct peer_leases *l)
 {
     struct peer_lease *item = &l->items[l->count++];
 
@@ -43,8 +43,8 @@ static bool take_item(struct cursor *c, struct peer_leases *l)
     item->ttl_s = cursor_u64(c);
     item->remaining_ms = cursor_u64(c);
     uint8_t flags = cursor_u8(c);
-    item->keep = flags & KEEP;
-    item->binds = flags & BINDS;
+    item->renews = flags & KEEP;
+    item->binds_later_leaders = flags & BINDS;
     item->is_ending = flags & ENDING;
     item->is_evicted = flags & EVICTED;
     item->is_outdated = flags & OUTDATED;
@@ -64,7 +64,7 @@ int peer_leases_decode(const Raftd__Peer__Leases *m, const struct frame *frame,
     l->process = m->process;
     l->is_reply = m->reply != 0;
     while (l->count < count) {
-        if (!take_item(&c, l)) {
+        if (!decode_item(&c, l)) {
             mem_free(l);
             return -RD_EPROTOCOL;
         }

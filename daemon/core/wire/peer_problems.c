@@ -18,7 +18,7 @@ struct problems_memory {
     } service_items[SERVICES_SENT_MAX];
 };
 
-static bool is_age(uint64_t age_ms)
+static bool is_valid_age(uint64_t age_ms)
 {
     return age_ms >> 42 == 0; /* 139 years */
 }
@@ -93,7 +93,7 @@ static void finding_encode(struct peer_finding *f, Raftd__Peer__Finding *m)
     m->code = field_view(problem_table[f->code].word, strlen(problem_table[f->code].word));
     m->member = f->member;
     m->by = f->by;
-    m->detail = field_mended(f->detail, sizeof f->detail);
+    m->detail = field_repaired_text(f->detail, sizeof f->detail);
 }
 
 Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_t *bytes_left)
@@ -160,7 +160,7 @@ static struct blob *start_times_decode(const Raftd__Peer__Problems *m)
     uint32_t count = 0;
 
     for (size_t i = 0; i < m->n_keys && i < m->n_ages_ms && count < START_TIMES_SENT_MAX; i++) {
-        if (is_age(m->ages_ms[i])) {
+        if (is_valid_age(m->ages_ms[i])) {
             start_times[count++] = (struct sent_start_time){m->keys[i], m->ages_ms[i]};
         }
     }
@@ -173,7 +173,7 @@ static void service_decode(const Raftd__Peer__Service *m, struct service_status 
     field_copy_text(&m->application, s->application);
     s->state = m->state;
     for (size_t i = 0; i < SERVICE_CLOCKS; i++) {
-        const bool is_set = i < m->n_clocks && m->clocks[i] && is_age(m->clocks[i]);
+        const bool is_set = i < m->n_clocks && m->clocks[i] && is_valid_age(m->clocks[i]);
 
         s->at[i] = is_set ? 1 - (service_time)m->clocks[i] : SERVICE_NEVER;
     }
@@ -199,7 +199,7 @@ static void service_decode(const Raftd__Peer__Service *m, struct service_status 
  * message is absent or invalid. A record with a state from a later release is skipped. */
 static struct blob *services_decode(const Raftd__Peer__Services *m)
 {
-    if (!m || !m->term || !is_age(m->age_ms) || !is_age(m->known_ms)) {
+    if (!m || !m->term || !is_valid_age(m->age_ms) || !is_valid_age(m->known_ms)) {
         return NULL;
     }
     const size_t most = m->n_items < SERVICES_SENT_MAX ? m->n_items : SERVICES_SENT_MAX;

@@ -14,23 +14,23 @@ static_assert(PEER_ENTRIES_MAX * ENTRY_COST_MAX + HEAD_COST_MAX <= FRAME_HEADER_
 static_assert(PEER_PAYLOAD_MAX + FRAME_HEAD + FRAME_HEADER_MAX <= FRAME_PEER_MAX,
               "an append fits a frame");
 
-SAME(RAFT_MSG_PRE_VOTE, RAFTD__PEER__RAFT_TYPE__PRE_VOTE);
-SAME(RAFT_MSG_PRE_VOTE_REPLY, RAFTD__PEER__RAFT_TYPE__PRE_VOTE_REPLY);
-SAME(RAFT_MSG_VOTE, RAFTD__PEER__RAFT_TYPE__VOTE);
-SAME(RAFT_MSG_VOTE_REPLY, RAFTD__PEER__RAFT_TYPE__VOTE_REPLY);
-SAME(RAFT_MSG_APPEND, RAFTD__PEER__RAFT_TYPE__APPEND);
-SAME(RAFT_MSG_APPEND_REPLY, RAFTD__PEER__RAFT_TYPE__APPEND_REPLY);
-SAME(RAFT_MSG_READ_INDEX, RAFTD__PEER__RAFT_TYPE__READ_INDEX);
-SAME(RAFT_MSG_READ_INDEX_REPLY, RAFTD__PEER__RAFT_TYPE__READ_INDEX_REPLY);
-SAME(RAFT_MSG_TIMEOUT_NOW, RAFTD__PEER__RAFT_TYPE__TIMEOUT_NOW);
-SAME(RAFT_MSG_TIMEOUT_NOW_REPLY, RAFTD__PEER__RAFT_TYPE__TIMEOUT_NOW_REPLY);
-SAME(RAFT_MSG_SNAPSHOT, RAFTD__PEER__RAFT_TYPE__SNAPSHOT);
-SAME(RAFT_MSG_SNAPSHOT_REPLY, RAFTD__PEER__RAFT_TYPE__SNAPSHOT_REPLY);
-SAME(RAFT_MSG_CLAIMS_LEFT, RAFTD__PEER__RAFT_TYPE__CLAIMS_LEFT);
-SAME(RAFT_ENTRY_NOOP, RAFTD__PEER__ENTRY_TYPE__NOOP);
-SAME(RAFT_ENTRY_MEMBERSHIP, RAFTD__PEER__ENTRY_TYPE__MEMBERSHIP);
-SAME(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
-#undef SAME
+ASSERT_SAME_VALUE(RAFT_MSG_PRE_VOTE, RAFTD__PEER__RAFT_TYPE__PRE_VOTE);
+ASSERT_SAME_VALUE(RAFT_MSG_PRE_VOTE_REPLY, RAFTD__PEER__RAFT_TYPE__PRE_VOTE_REPLY);
+ASSERT_SAME_VALUE(RAFT_MSG_VOTE, RAFTD__PEER__RAFT_TYPE__VOTE);
+ASSERT_SAME_VALUE(RAFT_MSG_VOTE_REPLY, RAFTD__PEER__RAFT_TYPE__VOTE_REPLY);
+ASSERT_SAME_VALUE(RAFT_MSG_APPEND, RAFTD__PEER__RAFT_TYPE__APPEND);
+ASSERT_SAME_VALUE(RAFT_MSG_APPEND_REPLY, RAFTD__PEER__RAFT_TYPE__APPEND_REPLY);
+ASSERT_SAME_VALUE(RAFT_MSG_READ_INDEX, RAFTD__PEER__RAFT_TYPE__READ_INDEX);
+ASSERT_SAME_VALUE(RAFT_MSG_READ_INDEX_REPLY, RAFTD__PEER__RAFT_TYPE__READ_INDEX_REPLY);
+ASSERT_SAME_VALUE(RAFT_MSG_TIMEOUT_NOW, RAFTD__PEER__RAFT_TYPE__TIMEOUT_NOW);
+ASSERT_SAME_VALUE(RAFT_MSG_TIMEOUT_NOW_REPLY, RAFTD__PEER__RAFT_TYPE__TIMEOUT_NOW_REPLY);
+ASSERT_SAME_VALUE(RAFT_MSG_SNAPSHOT, RAFTD__PEER__RAFT_TYPE__SNAPSHOT);
+ASSERT_SAME_VALUE(RAFT_MSG_SNAPSHOT_REPLY, RAFTD__PEER__RAFT_TYPE__SNAPSHOT_REPLY);
+ASSERT_SAME_VALUE(RAFT_MSG_CLAIMS_LEFT, RAFTD__PEER__RAFT_TYPE__CLAIMS_LEFT);
+ASSERT_SAME_VALUE(RAFT_ENTRY_NOOP, RAFTD__PEER__ENTRY_TYPE__NOOP);
+ASSERT_SAME_VALUE(RAFT_ENTRY_MEMBERSHIP, RAFTD__PEER__ENTRY_TYPE__MEMBERSHIP);
+ASSERT_SAME_VALUE(RAFT_ENTRY_COMMAND, RAFTD__PEER__ENTRY_TYPE__COMMAND);
+#undef ASSERT_SAME_VALUE
 
 /* clang-format off */
 #define RAFT_FIELDS(X) \
@@ -45,9 +45,9 @@ static bool head_is_valid(const Raftd__Peer__Raft *m)
         type == RAFT_MSG_TIMEOUT_NOW || type == RAFT_MSG_CLAIMS_LEFT || type == RAFT_MSG_VOTE_REPLY;
 
     return type >= RAFT_MSG_PRE_VOTE && type < RAFT_MSG_TYPE_COUNT && m->from != 0 && m->to != 0 &&
-           field_is_uuid(&m->cluster) && field_is_number(m->term) && field_is_number(m->seq) &&
-           field_is_number(m->stamp) && field_is_number(m->session) && field_is_number(m->index) &&
-           field_is_number(m->log_term) && field_is_number(m->commit) && field_is_number(m->hint) &&
+           field_is_uuid(&m->cluster) && field_is_in_range(m->term) && field_is_in_range(m->seq) &&
+           field_is_in_range(m->stamp) && field_is_in_range(m->session) && field_is_in_range(m->index) &&
+           field_is_in_range(m->log_term) && field_is_in_range(m->commit) && field_is_in_range(m->hint) &&
            m->hold_ms <= (may_hold ? PEER_HOLD_MS_MAX : 0);
 }
 
@@ -57,10 +57,10 @@ static bool piece_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
 {
     switch ((int)m->type) {
     case RAFT_MSG_SNAPSHOT:
-        return field_is_number(m->offset) && payload_size > 0 && payload_size <= PEER_PAYLOAD_MAX &&
+        return field_is_in_range(m->offset) && payload_size > 0 && payload_size <= PEER_PAYLOAD_MAX &&
                m->n_entry_sizes == 0;
     case RAFT_MSG_SNAPSHOT_REPLY:
-        return field_is_number(m->offset) && payload_size == 0;
+        return field_is_in_range(m->offset) && payload_size == 0;
     default:
         return m->offset == 0 && !m->done;
     }
@@ -115,7 +115,7 @@ static bool message_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
 /* Fills the arrays of `m` with the sizes of the entries, and with their terms and types as runs of
  * equal values. Returns the total size of the entries' data. The arrays are one allocation,
  * `*memory`, which the caller frees. */
-static size_t entries_describe(const struct raft_msg *msg, Raftd__Peer__Raft *m, void **memory)
+static size_t entries_encode(const struct raft_msg *msg, Raftd__Peer__Raft *m, void **memory)
 {
     size_t count = msg->entries_count;
     uint64_t *terms = mem_alloc(count * (sizeof *terms + sizeof *m->entry_sizes +
@@ -156,13 +156,13 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     m.cluster = field_uuid(&msg->cluster);
     COPY_FIELDS(RAFT_FIELDS, &m, msg);
     m.motive = msg->handover_reason;
-    m.subject = msg->subject;
+    m.subject = msg->reason_subject;
     m.early = true; /* a member of 0.9.0 takes part in an early election only with this flag */
     if (msg->entries_count > 0) {
-        payload = entries_describe(msg, &m, &memory);
+        payload = entries_encode(msg, &m, &memory);
     }
     rd_assert(message_is_valid(&m, payload));
-    size_t at = peer_begin(RAFTD__PEER__ENVELOPE__BODY_RAFT, &m.base, payload, out);
+    size_t at = peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_RAFT, &m.base, payload, out);
     if (msg->data) {
         buf_put(out, msg->data->data, msg->data->size);
     }
@@ -171,11 +171,11 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
             buf_put(out, msg->entries[i].data->data, msg->entries[i].data->size);
         }
     }
-    peer_end(out, at);
+    peer_frame_end(out, at);
     mem_free(memory);
 }
 
-static struct raft_entry *entries_build(const Raftd__Peer__Raft *m, const struct frame *frame)
+static struct raft_entry *entries_decode(const Raftd__Peer__Raft *m, const struct frame *frame)
 {
     struct raft_entry *entries = mem_alloc(m->n_entry_sizes * sizeof *entries);
     const uint8_t *at = frame->payload;
@@ -207,11 +207,11 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
         .type = (enum raft_msg_type)m->type,
         .cluster = field_copy_uuid(&m->cluster),
         .handover_reason = m->motive,
-        .subject = m->subject,
+        .reason_subject = m->subject,
         .data = (int)m->type == RAFT_MSG_SNAPSHOT
                     ? field_copy_blob(frame->payload, frame->payload_size)
                     : NULL,
-        .entries = m->n_entry_sizes > 0 ? entries_build(m, frame) : NULL,
+        .entries = m->n_entry_sizes > 0 ? entries_decode(m, frame) : NULL,
         .entries_count = (uint32_t)m->n_entry_sizes,
     };
     COPY_FIELDS(RAFT_FIELDS, &out->raft, m);

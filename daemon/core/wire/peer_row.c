@@ -20,7 +20,7 @@ static void instance_status_encode(const struct application_entry *e, Raftd__Pee
     m->gone = e->status.gone_ms + 1;
     m->lost = e->status.lost_ms + 1;
     m->failed = e->status.failed_ms + 1;
-    m->ailed = e->status.ailed_ms + 1;
+    m->ailed = e->status.check_failing_ms + 1;
     m->suspect_ms = e->status.suspect_ms;
     m->failures = e->status.failures;
     m->crashes = e->status.crashes;
@@ -83,7 +83,7 @@ void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row,
 
 /* Returns true if this version understands the instance's kind, number and name. A later release
  * may have more kinds, or higher numbers. */
-static bool is_known(const Raftd__Peer__Cell *m)
+static bool is_known_kind(const Raftd__Peer__Cell *m)
 {
     return m->kind == KIND_NAMED
                ? m->number == 0 && application_is_name((const char *)m->name.data, m->name.len)
@@ -98,7 +98,7 @@ static void instance_status_decode(const Raftd__Peer__Cell *m, struct applicatio
                                             .gone_ms = m->gone - 1,
                                             .lost_ms = m->lost - 1,
                                             .failed_ms = m->failed - 1,
-                                            .ailed_ms = m->ailed - 1,
+                                            .check_failing_ms = m->ailed - 1,
                                             .suspect_ms = m->suspect_ms,
                                             .failures = m->failures,
                                             .crashes = m->crashes,
@@ -123,7 +123,7 @@ struct blob *peer_instances_decode(const Raftd__Peer__Row *m)
     uint32_t count = 0;
 
     for (size_t i = 0; m && i < m->n_cells && count < INSTANCE_LIST_MAX; i++) {
-        if (is_known(m->cells[i])) {
+        if (is_known_kind(m->cells[i])) {
             instance_status_decode(m->cells[i], &row[count++]);
         }
     }

@@ -12,7 +12,7 @@ enum { TAG = 15 << 3 | 5, /* field 15, four bytes */ SUM_SIZE = 4 };
 
 /* Returns the CRC-32C of a frame of `total` bytes, without the checksum field at `sum`. The flags
  * are treated as 0, because the head's own check may be added to them later. */
-static uint32_t sum_of(const uint8_t *frame, const uint8_t *sum, size_t total)
+static uint32_t frame_checksum(const uint8_t *frame, const uint8_t *sum, size_t total)
 {
     const uint8_t *rest = sum + SUM_SIZE;
     uint8_t head[FRAME_HEAD];
@@ -25,7 +25,7 @@ static uint32_t sum_of(const uint8_t *frame, const uint8_t *sum, size_t total)
     return crc32c(crc, rest, total - (size_t)(rest - frame));
 }
 
-void peer_end(struct buf *out, size_t at)
+void peer_frame_end(struct buf *out, size_t at)
 {
     struct frame f;
 
@@ -34,11 +34,11 @@ void peer_end(struct buf *out, size_t at)
     rd_assert(frame_parse(frame, out->size - at, FRAME_PEER_MAX, &f, NULL) == 1);
     uint8_t *sum = frame + FRAME_HEAD + f.header_size - SUM_SIZE;
     rd_assert(sum[-1] == TAG);
-    uint32_t le = htole32(sum_of(frame, sum, f.total));
+    uint32_t le = htole32(frame_checksum(frame, sum, f.total));
     memcpy(sum, &le, sizeof le);
 }
 
-int peer_sum_check(const struct frame *f, const Raftd__Peer__Envelope *e)
+int peer_checksum_verify(const struct frame *f, const Raftd__Peer__Envelope *e)
 {
     if (e->sum_presence_case != RAFTD__PEER__ENVELOPE__SUM_PRESENCE_SUM) {
         return 0;
@@ -47,5 +47,5 @@ int peer_sum_check(const struct frame *f, const Raftd__Peer__Envelope *e)
     uint32_t le;
     memcpy(&le, sum, sizeof le); /* the field was parsed, so its five bytes exist */
     bool is_last = sum[-1] == TAG && le32toh(le) == e->sum;
-    return is_last && e->sum == sum_of(f->header - FRAME_HEAD, sum, f->total) ? 0 : -RD_ECORRUPT;
+    return is_last && e->sum == frame_checksum(f->header - FRAME_HEAD, sum, f->total) ? 0 : -RD_ECORRUPT;
 }

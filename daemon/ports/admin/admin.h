@@ -148,7 +148,7 @@ size_t admin_call_unsent(const struct admin_call *call);
 /* Returns the number that identifies the call's connection. Numbers are never reused. */
 uint64_t admin_call_client(const struct admin_call *call);
 
-bool admin_call_may(const struct admin_call *call, enum admin_permission permission);
+bool admin_call_has_permission(const struct admin_call *call, enum admin_permission permission);
 /* Returns the credentials of the client that made the call. */
 const struct credentials *admin_call_credentials(const struct admin_call *call);
 
@@ -161,14 +161,14 @@ void admin_visit_applications(struct admin *a,
 pid_t admin_application_pid(const struct application *app);
 
 /* Stores the server's token in the call, so that cancel() can find the server's request. */
-void admin_call_set(struct admin_call *call, uint64_t token);
-uint64_t admin_call_get(const struct admin_call *call);
+void admin_call_set_token(struct admin_call *call, uint64_t token);
+uint64_t admin_call_token(const struct admin_call *call);
 /* Returns the `detail` of the call's command. */
 const void *admin_call_detail(const struct admin_call *call);
 
 /* Takes buffered requests from the connections and runs their commands. Call it once per turn,
  * after calls_begin(). */
-void admin_take(struct admin *a);
+void admin_take_requests(struct admin *a);
 /* Returns true if requests are still buffered, so that the next turn has to start at once. */
 bool admin_has_work(const struct admin *a);
 /* Sends the queued replies, with one write per connection, and resumes reading where a limit is no

@@ -47,14 +47,14 @@ static void refuse_permission(struct admin_conn *c, const struct admin_request *
 
     if (admin_may_log(c->admin, &dropped)) {
         log_warning("admin", "refused a command", LOG_STR("command", r->command),
-                    LOG_U64("uid", c->who.uid), LOG_I64("pid", c->who.pid),
+                    LOG_U64("uid", c->credentials.uid), LOG_I64("pid", c->credentials.pid),
                     LOG_U64("suppressed", dropped));
     }
     (void)snprintf(
         text, sizeof text,
         "this command needs root, raftd's own user or a member of [admin] group; uid %u is "
         "none of them",
-        (unsigned)c->who.uid);
+        (unsigned)c->credentials.uid);
     admin_conn_reply(c, r->id, -RD_EPERMISSION, text, "");
 }
 
@@ -68,7 +68,7 @@ static uint32_t timeout_of(const struct admin_request *r)
 
 /* Returns true if the request identifies its client as a sidecar. `raftctl wait` sends the same
  * watch as a sidecar, but with `force`, and does not count. */
-static bool shows_sidecar(enum admin_kind kind, const struct admin_request *r)
+static bool is_sidecar_request(enum admin_kind kind, const struct admin_request *r)
 {
     return kind >= ADMIN_LOCK_CANDIDATE && !(kind == ADMIN_WATCH && r->force);
 }
@@ -81,11 +81,11 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
         refuse_unknown(c, request);
         return;
     }
-    if (!credentials_allow(&c->who, &c->admin->policy, command->permission)) {
+    if (!credentials_allow(&c->credentials, &c->admin->policy, command->permission)) {
         refuse_permission(c, request);
         return;
     }
-    if (c->admin->draining && c->spared && command->kind != ADMIN_HOLDER) {
+    if (c->admin->draining && c->awaits_release && command->kind != ADMIN_HOLDER) {
         admin_conn_reply(c, request->id, -RD_ENOT_READY,
                          "this raftd is stopping, nothing was done: ask another member", "");
         return;
@@ -101,8 +101,8 @@ void admin_command_run(struct admin_conn *c, struct admin_request *request)
         return;
     }
     admission_record_request(c, command->kind == ADMIN_RENEWAL);
-    if (c->is_overflow && shows_sidecar(command->kind, request)) {
-        places_refuse_sidecar(c, request->id);
+    if (c->is_overflow && is_sidecar_request(command->kind, request)) {
+        admission_refuse_sidecar(c, request->id);
         return;
     }
     request->timeout_ms = timeout_of(request);

@@ -19,7 +19,7 @@ static bool is_answered(const struct admin_conn *c)
 
 /* Returns true if the connection has to stay open for its watches during a shutdown. Watches end
  * when the client closes its sending side, but not when admin_drain() has closed it. */
-static bool goes_on(const struct admin_conn *c)
+static bool stays_open_for_watches(const struct admin_conn *c)
 {
     return c->admin->draining && c->watches_open + c->streams_open > 0;
 }
@@ -34,9 +34,9 @@ void admin_flush(struct admin *a)
         if (c->ending || c->doomed) {
             continue;
         }
-        requests_go_on(c);
-        if (c->input_ended && is_answered(c) && !goes_on(c)) {
-            admin_conn_doom(c);
+        requests_resume(c);
+        if (c->input_ended && is_answered(c) && !stays_open_for_watches(c)) {
+            admin_conn_close_later(c);
         }
     }
 }
@@ -67,9 +67,9 @@ static bool accepted(void *admin, int fd, const struct sockaddr *from)
     struct admin_conn *c = mem_zalloc(sizeof *c);
     c->admin = a;
     c->fd = fd;
-    c->who = who;
+    c->credentials = who;
     c->may_change = credentials_allow(&who, &a->policy, ADMIN_CHANGE);
-    if (!places_take(c, why)) {
+    if (!admission_admit(c, why)) {
         credentials_done(&who);
         mem_free(c);
         refuse_connection(fd, why);
@@ -83,7 +83,7 @@ static bool accepted(void *admin, int fd, const struct sockaddr *from)
     LIST_INSERT_HEAD(&a->conns, c, link);
     a->conns_count++;
     if (event_add(c->read_event, NULL)) {
-        admin_conn_doom(c);
+        admin_conn_close_later(c);
     }
     if (a->draining) {
         (void)shutdown(fd, SHUT_RD);
@@ -97,18 +97,18 @@ void admin_drain(struct admin *a)
 
     a->draining = true;
     LIST_FOREACH (c, &a->conns, link) {
-        c->spared = a->ops.holds(a->ops.server, c->number);
-        if (!c->spared) {
+        c->awaits_release = a->ops.holds(a->ops.server, c->number);
+        if (!c->awaits_release) {
             (void)shutdown(c->fd, SHUT_RD); /* what is in the socket can still be read */
         }
     }
 }
 
-static bool hears_nothing_more(const struct admin_conn *c)
+static bool expects_no_more_requests(const struct admin_conn *c)
 {
     const struct admin_ops *ops = &c->admin->ops;
 
-    return c->input_ended || (c->spared && !ops->holds(ops->server, c->number));
+    return c->input_ended || (c->awaits_release && !ops->holds(ops->server, c->number));
 }
 
 void admin_drop_slow_streams(struct admin *a)
@@ -117,7 +117,7 @@ void admin_drop_slow_streams(struct admin *a)
 
     LIST_FOREACH (c, &a->conns, link) {
         if (c->blocked && c->streams_open > 0 && c->calls_open == 0) {
-            admin_conn_doom(c);
+            admin_conn_close_later(c);
         }
     }
 }
@@ -128,7 +128,7 @@ bool admin_is_drained(const struct admin *a)
     const struct admin_conn *c;
 
     LIST_FOREACH (c, &a->conns, link) {
-        if (!c->doomed && !(hears_nothing_more(c) && is_answered(c))) {
+        if (!c->doomed && !(expects_no_more_requests(c) && is_answered(c))) {
             return false;
         }
     }
@@ -161,13 +161,13 @@ static void conn_free(struct admin_conn *c)
     if (c->doomed) {
         LIST_REMOVE(c, doomed_link);
     }
-    places_leave(c);
+    admission_release(c);
     LIST_REMOVE(c, link);
     a->conns_count--;
     event_free(c->read_event);
     event_free(c->write_event);
     (void)close(c->fd);
-    credentials_done(&c->who);
+    credentials_done(&c->credentials);
     buf_done(&c->in);
     buf_done(&c->out);
     mem_free(c);
@@ -229,7 +229,7 @@ int admin_open(struct event_base *base, const struct admin_config *config,
     LIST_INIT(&a->conns);
     TAILQ_INIT(&a->dirty);
     TAILQ_INIT(&a->queue);
-    places_init(a, config);
+    admission_init(a, config);
     a->policy.daemon_uid = geteuid();
     int code = open_listener(a, config);
     if (code) {
@@ -261,7 +261,7 @@ void admin_set_group(struct admin *a, gid_t group)
     a->policy.group_set = true;
     a->policy.group = group;
     LIST_FOREACH (c, &a->conns, link) {
-        admission_set_privileged(c, credentials_allow(&c->who, &a->policy, ADMIN_CHANGE));
+        admission_set_privileged(c, credentials_allow(&c->credentials, &a->policy, ADMIN_CHANGE));
     }
 }
 

@@ -19,7 +19,7 @@ enum {
     ADMIN_REQUESTS_MAX = 256,  /* per turn, of all connections; the others wait for the next turn */
     ADMIN_WATCHES_MAX = 4,     /* per connection */
     ADMIN_SMALL_INPUT = 1024,  /* bytes. Such a client may have one call beyond ADMIN_OPEN_MAX */
-    ADMIN_SIDECARS_SURE = 256, /* sidecars that are accepted however few descriptors there are */
+    ADMIN_SIDECARS_MIN = 256, /* sidecars that are accepted however few descriptors there are */
     ADMIN_OVERFLOW_MAX = 256,
     ADMIN_OVERFLOW_PER_UID = 64, /* overflow connections of one unprivileged user */
     ADMIN_USERS = 4096,   /* size of the table of counts per uid; two users may share an element */
@@ -55,17 +55,17 @@ struct admin_conn {
     uint64_t number; /* counts up from 1 */
     int fd;
     struct event *read_event, *write_event;
-    struct credentials who;
+    struct credentials credentials;
     struct client_origin origin;
     bool may_change;
     bool is_overflow;
-    bool has_spoken; /* raftd has received data on this connection */
+    bool has_sent_data; /* raftd has received data on this connection */
     bool dirty;      /* has output for admin_flush() */
     bool blocked;    /* the socket is full; write_event is set */
-    bool queued;     /* `in` may have whole frames for admin_take() */
+    bool queued;     /* `in` may have whole frames for admin_take_requests() */
     bool paused;     /* not read, because of a limit */
     struct application application;
-    bool spared;      /* not closed by admin_drain(): its `release` is still expected */
+    bool awaits_release;      /* not closed by admin_drain(): its `release` is still expected */
     bool input_ended; /* the client closed its sending side, and still reads */
     bool ending;      /* broke the protocol: closed after the last reply, or at ends_at */
     bool doomed;      /* freed by the next admin_reap() */
@@ -113,7 +113,7 @@ struct admin {
     bool draining;
     struct unix_socket_file file;
     LIST_HEAD(, admin_conn) conns, stalled, doomed;
-    struct admin_admission places;
+    struct admin_admission admission;
     TAILQ_HEAD(, admin_conn) dirty;
     /* connections with buffered requests, in the order of service */
     TAILQ_HEAD(, admin_conn) queue;
@@ -144,9 +144,9 @@ void admin_conn_reply(struct admin_conn *c, uint64_t id, int code, const char *w
 void admin_conn_end(struct admin_conn *c, int code, const char *why);
 /* Sends an error reply and then closes the connection, without logging. */
 void admin_conn_dismiss(struct admin_conn *c, int code, const char *why);
-void admin_conn_doom(struct admin_conn *c);
+void admin_conn_close_later(struct admin_conn *c);
 /* Returns true if the output buffers of all streams exceed ADMIN_STREAM_BYTES_MAX. */
-bool admin_is_crowded(const struct admin *a);
+bool admin_stream_buffers_are_full(const struct admin *a);
 /* Returns true if a line about a client may be logged now, and then stores the number of suppressed
  * lines in `*dropped`. The limit keeps a misbehaving client from filling the log. */
 bool admin_may_log(struct admin *a, uint64_t *dropped);
@@ -156,26 +156,26 @@ void replies_flush(struct admin *a);
 
 /* ---- places.c ---- */
 
-void places_init(struct admin *a, const struct admin_config *config);
+void admission_init(struct admin *a, const struct admin_config *config);
 /* Admits a new connection as a resident or as an overflow connection. Returns false, with the
  * reason in `why`, if the limits allow neither. */
-bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE]);
+bool admission_admit(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE]);
 /* Changes whether the connection is privileged, and updates the counts. It stays admitted. */
 void admission_set_privileged(struct admin_conn *c, bool may_change);
-void places_leave(struct admin_conn *c);
+void admission_release(struct admin_conn *c);
 /* Records that the connection has sent a request. An overflow connection becomes a resident if
  * there is room now, and otherwise the most recently active overflow connection. */
 void admission_record_request(struct admin_conn *c, bool renews);
 /* Refuses request `id`, because it would make an overflow connection a sidecar. Also closes the
  * connection, unless it has open calls. */
-void places_refuse_sidecar(struct admin_conn *c, uint64_t id);
-void places_reach(struct admin *a, enum admin_limit limit);
+void admission_refuse_sidecar(struct admin_conn *c, uint64_t id);
+void admission_report_limit(struct admin *a, enum admin_limit limit);
 
-/* requests.c: buffers input when the socket is readable. admin_take() parses it later. */
+/* requests.c: buffers input when the socket is readable. admin_take_requests() parses it later. */
 void requests_read_cb(evutil_socket_t fd, short what, void *conn);
 /* requests.c: resumes a paused connection if no limit is reached any more. */
-void requests_go_on(struct admin_conn *c);
-/* Removes the connection from the queue of admin_take(), if it is queued. */
+void requests_resume(struct admin_conn *c);
+/* Removes the connection from the queue of admin_take_requests(), if it is queued. */
 void requests_dequeue(struct admin_conn *c);
 
 /* native.c: starts a request about keys, leases or locks in the call engine. Takes ownership of the

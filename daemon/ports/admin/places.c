@@ -20,7 +20,7 @@ static uint32_t sidecars_max(const struct admin_config *config)
 {
     const uint64_t fit = client_limit_descriptors(config->descriptors) / DESCRIPTORS_PER_SIDECAR;
 
-    return (uint32_t)min_u64(config->sidecars_max, max_u64(fit, ADMIN_SIDECARS_SURE));
+    return (uint32_t)min_u64(config->sidecars_max, max_u64(fit, ADMIN_SIDECARS_MIN));
 }
 
 uint32_t admin_watches_max(const struct admin_config *config)
@@ -28,10 +28,10 @@ uint32_t admin_watches_max(const struct admin_config *config)
     return max_u32(WATCHES_PER_SIDECAR * config->sidecars_max, WATCHES_MIN);
 }
 
-void places_init(struct admin *a, const struct admin_config *config)
+void admission_init(struct admin *a, const struct admin_config *config)
 {
     static const char raise[] = "raise [admin] max_sidecars";
-    struct admin_admission *p = &a->places;
+    struct admin_admission *p = &a->admission;
     const uint32_t most = sidecars_max(config);
 
     TAILQ_INIT(&p->overflow);
@@ -48,58 +48,58 @@ void places_init(struct admin *a, const struct admin_config *config)
 
 const struct client_limit *admin_limits(const struct admin *a)
 {
-    return a->places.limits;
+    return a->admission.limits;
 }
 
-void places_reach(struct admin *a, enum admin_limit limit)
+void admission_report_limit(struct admin *a, enum admin_limit limit)
 {
-    client_limit_reach(&a->places.limits[limit], "admin", mono_now_ms());
+    client_limit_reach(&a->admission.limits[limit], "admin", mono_now_ms());
 }
 
 /* ---- Counts ---- */
 
 static struct admin_counts *counts_of_user(struct admin_conn *c)
 {
-    return &c->admin->places.of_user[c->who.uid % ADMIN_USERS];
+    return &c->admin->admission.of_user[c->credentials.uid % ADMIN_USERS];
 }
 
-static void count(struct admin_conn *c, uint32_t more)
+static void adjust_counts(struct admin_conn *c, uint32_t more)
 {
-    struct admin_counts *all = &c->admin->places.all, *own = counts_of_user(c);
+    struct admin_counts *all = &c->admin->admission.all, *own = counts_of_user(c);
 
     *(c->is_overflow ? &all->overflow : &all->residents) += more;
     *(c->is_overflow ? &own->overflow : &own->residents) += c->may_change ? 0 : more;
 }
 
-static void enter(struct admin_conn *c, bool is_overflow)
+static void add_connection(struct admin_conn *c, bool is_overflow)
 {
     c->is_overflow = is_overflow;
-    count(c, 1);
+    adjust_counts(c, 1);
     if (is_overflow) {
-        TAILQ_INSERT_TAIL(&c->admin->places.overflow, c, overflow_link);
+        TAILQ_INSERT_TAIL(&c->admin->admission.overflow, c, overflow_link);
     }
 }
 
-void places_leave(struct admin_conn *c)
+void admission_release(struct admin_conn *c)
 {
-    count(c, UINT32_MAX);
+    adjust_counts(c, UINT32_MAX);
     if (c->is_overflow) {
-        TAILQ_REMOVE(&c->admin->places.overflow, c, overflow_link);
+        TAILQ_REMOVE(&c->admin->admission.overflow, c, overflow_link);
     }
 }
 
 void admission_set_privileged(struct admin_conn *c, bool may_change)
 {
-    count(c, UINT32_MAX);
+    adjust_counts(c, UINT32_MAX);
     c->may_change = may_change;
-    count(c, 1);
+    adjust_counts(c, 1);
 }
 
 /* Returns how much of a limit applies to this connection. An eighth of each limit is reserved for
  * privileged users. */
 static uint64_t share_of(const struct admin_conn *c, enum admin_limit limit)
 {
-    const uint64_t all = c->admin->places.limits[limit].value;
+    const uint64_t all = c->admin->admission.limits[limit].value;
 
     return c->may_change ? all : all - all / 8;
 }
@@ -111,15 +111,15 @@ static uint64_t share_of(const struct admin_conn *c, enum admin_limit limit)
  * use the rest. */
 static bool lacks_descriptors(const struct admin_conn *c)
 {
-    const struct admin_admission *p = &c->admin->places;
+    const struct admin_admission *p = &c->admin->admission;
 
-    return (uint64_t)c->fd >= p->descriptors && p->all.residents >= ADMIN_SIDECARS_SURE;
+    return (uint64_t)c->fd >= p->descriptors && p->all.residents >= ADMIN_SIDECARS_MIN;
 }
 
 static bool user_is_full(struct admin_conn *c)
 {
     return !c->may_change &&
-           counts_of_user(c)->residents >= c->admin->places.limits[ADMIN_LIMIT_USER].value;
+           counts_of_user(c)->residents >= c->admin->admission.limits[ADMIN_LIMIT_USER].value;
 }
 
 /* Returns true if there is room for the connection as a resident. The limit is doubled for a client
@@ -129,27 +129,27 @@ static bool may_reside(struct admin_conn *c, bool renews)
 {
     const uint64_t most = share_of(c, ADMIN_LIMIT_SIDECARS) * (renews ? 2 : 1);
 
-    return c->admin->places.all.residents < most && !user_is_full(c) && !lacks_descriptors(c);
+    return c->admin->admission.all.residents < most && !user_is_full(c) && !lacks_descriptors(c);
 }
 
 void admission_record_request(struct admin_conn *c, bool renews)
 {
     if (c->is_overflow) {
-        places_leave(c);
-        enter(c, !may_reside(c, renews));
+        admission_release(c);
+        add_connection(c, !may_reside(c, renews));
     }
 }
 
-void places_refuse_sidecar(struct admin_conn *c, uint64_t id)
+void admission_refuse_sidecar(struct admin_conn *c, uint64_t id)
 {
-    struct admin_admission *p = &c->admin->places;
+    struct admin_admission *p = &c->admin->admission;
     const bool is_user = user_is_full(c);
     const enum admin_limit limit = is_user ? ADMIN_LIMIT_USER : ADMIN_LIMIT_SIDECARS;
     const bool has_no_descriptor = !is_user && p->all.residents < share_of(c, limit);
     char why[ADMIN_REFUSAL_SIZE];
 
     p->limits[limit].advice = has_no_descriptor ? CLIENT_LIMIT_DESCRIPTORS : p->advice;
-    places_reach(c->admin, limit);
+    admission_report_limit(c->admin, limit);
     (void)snprintf(why, sizeof why,
                    "raftd has no room for another sidecar%s, because %" PRIu32
                    " are connected: stop some, or %s and restart raftd",
@@ -177,7 +177,7 @@ static bool dismiss_idle_overflow(struct admin *a)
 {
     struct admin_conn *c;
 
-    TAILQ_FOREACH (c, &a->places.overflow, overflow_link) {
+    TAILQ_FOREACH (c, &a->admission.overflow, overflow_link) {
         if (is_idle(c)) {
             admin_conn_dismiss(c, -RD_ETOO_LARGE,
                                "raftd has too many connections, and closed this idle one: connect "
@@ -197,16 +197,16 @@ static uint64_t overflow_limit_reached(struct admin_conn *c)
     if (!c->may_change && counts_of_user(c)->overflow >= ADMIN_OVERFLOW_PER_UID) {
         return ADMIN_OVERFLOW_PER_UID;
     }
-    return c->admin->places.all.overflow >= most ? most : 0;
+    return c->admin->admission.all.overflow >= most ? most : 0;
 }
 
-bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE])
+bool admission_admit(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE])
 {
     const bool is_overflow = !may_reside(c, false);
     const uint64_t limit = is_overflow ? overflow_limit_reached(c) : 0;
 
     if (limit) {
-        places_reach(c->admin, ADMIN_LIMIT_COMMANDS);
+        admission_report_limit(c->admin, ADMIN_LIMIT_COMMANDS);
     }
     if (limit && !(c->may_change && dismiss_idle_overflow(c->admin))) {
         (void)snprintf(why, ADMIN_REFUSAL_SIZE,
@@ -215,6 +215,6 @@ bool places_take(struct admin_conn *c, char why[ADMIN_REFUSAL_SIZE])
                        limit);
         return false;
     }
-    enter(c, is_overflow);
+    add_connection(c, is_overflow);
     return true;
 }

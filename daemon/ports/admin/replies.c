@@ -51,29 +51,29 @@ struct application *admin_call_application(struct admin_call *call)
     return &call->conn->application;
 }
 
-bool admin_call_may(const struct admin_call *call, enum admin_permission permission)
+bool admin_call_has_permission(const struct admin_call *call, enum admin_permission permission)
 {
-    return credentials_allow(&call->conn->who, &call->conn->admin->policy, permission);
+    return credentials_allow(&call->conn->credentials, &call->conn->admin->policy, permission);
 }
 
 const struct credentials *admin_call_credentials(const struct admin_call *call)
 {
-    return &call->conn->who;
+    return &call->conn->credentials;
 }
 
 pid_t admin_application_pid(const struct application *app)
 {
     const void *conn = (const char *)app - offsetof(struct admin_conn, application);
 
-    return ((const struct admin_conn *)conn)->who.pid;
+    return ((const struct admin_conn *)conn)->credentials.pid;
 }
 
-void admin_call_set(struct admin_call *call, uint64_t token)
+void admin_call_set_token(struct admin_call *call, uint64_t token)
 {
     call->token = token;
 }
 
-uint64_t admin_call_get(const struct admin_call *call)
+uint64_t admin_call_token(const struct admin_call *call)
 {
     return call->token;
 }
@@ -108,8 +108,8 @@ static void log_closed(struct admin_conn *c, const char *why)
     uint64_t dropped;
 
     if (admin_may_log(c->admin, &dropped)) {
-        log_info("admin", "closed a connection", LOG_STR("why", why), LOG_U64("uid", c->who.uid),
-                 LOG_I64("pid", c->who.pid), LOG_U64("suppressed", dropped));
+        log_info("admin", "closed a connection", LOG_STR("why", why), LOG_U64("uid", c->credentials.uid),
+                 LOG_I64("pid", c->credentials.pid), LOG_U64("suppressed", dropped));
     }
 }
 
@@ -134,12 +134,12 @@ static void count_unread_bytes(struct admin_conn *c)
     c->admin->unread_bytes += c->unread_bytes;
 }
 
-bool admin_is_crowded(const struct admin *a)
+bool admin_stream_buffers_are_full(const struct admin *a)
 {
     return a->stream_bytes > ADMIN_STREAM_BYTES_MAX;
 }
 
-void admin_conn_doom(struct admin_conn *c)
+void admin_conn_close_later(struct admin_conn *c)
 {
     if (!c->doomed) {
         c->doomed = true;
@@ -154,7 +154,7 @@ static void limit_unread_bytes(struct admin_conn *c)
     count_unread_bytes(c);
     if (c->unread_bytes > 0 && c->admin->unread_bytes > ADMIN_ASK_UNREAD_MAX) {
         log_closed(c, "its replies are not read, and those of unprivileged users take 64 MiB");
-        admin_conn_doom(c);
+        admin_conn_close_later(c);
     }
 }
 
@@ -174,7 +174,7 @@ static void conn_put(struct admin_conn *c, uint64_t id, int code, bool more, uin
     count_stream_bytes(c);
     if (c->out.size - c->out_sent > ADMIN_OUTPUT_MAX) {
         log_closed(c, "8 MiB of replies are not read");
-        admin_conn_doom(c);
+        admin_conn_close_later(c);
         return;
     }
     limit_unread_bytes(c);
@@ -219,7 +219,7 @@ static void conn_wait_writable(struct admin_conn *c)
     c->blocked = true;
     limit_unread_bytes(c);
     if (c->ending && now >= c->ends_at) {
-        admin_conn_doom(c);
+        admin_conn_close_later(c);
         return;
     }
     uint64_t left = c->ending ? c->ends_at - now : ADMIN_CROWDED_MS;
@@ -263,7 +263,7 @@ static void conn_send(struct admin_conn *c)
             return;
         }
         if (n < 0 && errno != EINTR) {
-            admin_conn_doom(c);
+            admin_conn_close_later(c);
             return;
         }
         c->out_sent += n > 0 ? (size_t)n : 0;
@@ -276,7 +276,7 @@ static void conn_send(struct admin_conn *c)
         count_stream_bytes(c);
     }
     if (c->ending) {
-        admin_conn_doom(c);
+        admin_conn_close_later(c);
     }
 }
 
@@ -290,10 +290,10 @@ void replies_write_cb(evutil_socket_t fd, short what, void *arg)
         return;
     }
     if (what & EV_TIMEOUT && c->ending) {
-        admin_conn_doom(c);
-    } else if (!(what & EV_WRITE) && c->stream_bytes > 0 && admin_is_crowded(c->admin)) {
+        admin_conn_close_later(c);
+    } else if (!(what & EV_WRITE) && c->stream_bytes > 0 && admin_stream_buffers_are_full(c->admin)) {
         log_closed(c, "its events are not read, and all unread events take 64 MiB");
-        admin_conn_doom(c);
+        admin_conn_close_later(c);
     } else {
         conn_send(c);
     }

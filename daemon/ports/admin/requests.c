@@ -1,4 +1,4 @@
-/* Reads requests. The callback only reads; admin_take() takes a limited number of requests per
+/* Reads requests. The callback only reads; admin_take_requests() takes a limited number of requests per
  * turn, an equal share from each connection. */
 #include <errno.h>
 #include <poll.h>
@@ -112,19 +112,19 @@ static uint32_t conn_take(struct admin_conn *c, uint32_t most)
 
 /* ---- Turns ---- */
 
-/* Adds the connection to the queue of admin_take(). A new overflow connection goes first, because
+/* Adds the connection to the queue of admin_take_requests(). A new overflow connection goes first, because
  * otherwise many sidecars that wait to be refused would occupy all overflow connections. */
 static void conn_enqueue(struct admin_conn *c)
 {
     struct admin *a = c->admin;
 
     c->queued = true;
-    if (c->is_overflow && !c->has_spoken) {
+    if (c->is_overflow && !c->has_sent_data) {
         TAILQ_INSERT_HEAD(&a->queue, c, queue_link);
     } else {
         TAILQ_INSERT_TAIL(&a->queue, c, queue_link);
     }
-    c->has_spoken = true;
+    c->has_sent_data = true;
     a->conns_queued++;
 }
 
@@ -156,7 +156,7 @@ static uint32_t conn_visit(struct admin_conn *c, uint32_t most)
     return taken;
 }
 
-void admin_take(struct admin *a)
+void admin_take_requests(struct admin *a)
 {
     uint32_t left = ADMIN_REQUESTS_MAX;
     struct admin_conn *c = TAILQ_FIRST(&a->queue);
@@ -180,7 +180,7 @@ bool admin_has_work(const struct admin *a)
 
 /* Resumes a paused connection if no limit is reached. Input that was buffered before the pause is
  * handled before more is read. */
-void requests_go_on(struct admin_conn *c)
+void requests_resume(struct admin_conn *c)
 {
     if (!c->paused || c->queued || must_pause(c)) {
         return;
@@ -201,7 +201,7 @@ static void conn_input_ended(struct admin_conn *c)
     struct pollfd p = {.fd = c->fd};
 
     if (poll(&p, 1, 0) < 0 || p.revents & (POLLHUP | POLLERR)) {
-        admin_conn_doom(c);
+        admin_conn_close_later(c);
         return;
     }
     c->input_ended = true;
@@ -229,6 +229,6 @@ void requests_read_cb(evutil_socket_t fd, short what, void *arg)
     } else if (n == 0) {
         conn_input_ended(c);
     } else if (errno != EAGAIN && errno != EINTR) {
-        admin_conn_doom(c);
+        admin_conn_close_later(c);
     }
 }

@@ -18,7 +18,7 @@ enum { WATCHES_PER_STREAM = 4, WATCHES_MIN = 10000 };
 
 struct api {
     struct exchange_shared shared;
-    struct exchanges fresh[LANES]; /* requests that wait for their turn */
+    struct exchanges new_requests[LANES]; /* requests that wait for their turn */
     struct api_stats stats;
     struct client_limit limits[LIMITS];
     uint64_t sockets; /* the descriptors that are not reserved for overflow connections */
@@ -122,7 +122,7 @@ static void *on_request(void *api, struct http_request *request)
     struct exchange *x = exchange_new(&a->shared, request);
     enum lane lane = gateway_route(x);
 
-    TAILQ_INSERT_TAIL(&a->fresh[lane], x, link);
+    TAILQ_INSERT_TAIL(&a->new_requests[lane], x, link);
     return x;
 }
 
@@ -177,7 +177,7 @@ static uint32_t set_limits(struct api *a, const struct api_config *port)
     return overflow;
 }
 
-void api_lend_descriptors(struct api *a, uint64_t count)
+void api_set_descriptors_used_elsewhere(struct api *a, uint64_t count)
 {
     limit_connections(a, a->sockets - min_u64(count, a->sockets / 8 * 7));
     http_server_set_limit(a->shared.server, (uint32_t)a->limits[LIMIT_CONNECTIONS].value);
@@ -194,7 +194,7 @@ static void record_reached_limits(struct api *a)
     port->has_reached[LIMIT_MEMORY] =
         http_server_lacks_memory(a->shared.server) || grpc_lacks_memory(a->grpc);
     http_server_expect_clients(a->shared.server, port->has_reached[LIMIT_CONNECTIONS] &&
-                                                     node_misses_member(port->calls->config.node));
+                                                     node_has_link_down(port->calls->config.node));
     for (enum limit i = 0; i < LIMITS; i++) {
         if (port->has_reached[i]) {
             client_limit_reach(&a->limits[i], "api", now);
@@ -269,7 +269,7 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
         .raise_at = config->listen.count || config->listen.fds_count ? 0 : UINT64_MAX};
     TAILQ_INIT(&a->shared.sending);
     for (enum lane lane = 0; lane < LANES; lane++) {
-        TAILQ_INIT(&a->fresh[lane]);
+        TAILQ_INIT(&a->new_requests[lane]);
     }
     if (config->users) {
         a->shared.frontend->users = users_all(config->users, &a->shared.frontend->users_count);
@@ -291,8 +291,8 @@ void api_close(struct api *a)
         return;
     }
     for (enum lane lane = 0; lane < LANES; lane++) {
-        while (!TAILQ_EMPTY(&a->fresh[lane])) {
-            exchange_cut(take_first(&a->fresh[lane]), NULL);
+        while (!TAILQ_EMPTY(&a->new_requests[lane])) {
+            exchange_cut(take_first(&a->new_requests[lane]), NULL);
         }
     }
     while (!TAILQ_EMPTY(&a->shared.sending)) {
@@ -306,9 +306,9 @@ void api_close(struct api *a)
     mem_free(a);
 }
 
-void api_take_client(struct api *a, int fd, bool is_allowed)
+void api_accept_client(struct api *a, int fd, bool is_allowed)
 {
-    http_server_take(a->shared.server, fd, is_allowed);
+    http_server_accept(a->shared.server, fd, is_allowed);
 }
 
 void api_set_tls(struct api *a, struct tls_context *tls)
@@ -319,7 +319,7 @@ void api_set_tls(struct api *a, struct tls_context *tls)
 void api_drain(struct api *a)
 {
     calls_drain(a->shared.frontend);
-    grpc_review(a->grpc);
+    grpc_check_all_sessions(a->grpc);
     http_server_drain(a->shared.server);
 }
 
@@ -330,11 +330,11 @@ bool api_is_drained(const struct api *a)
 
 /* ---- The turn ---- */
 
-void api_take(struct api *a)
+void api_take_requests(struct api *a)
 {
     mono_ms now = a->shared.calls->now;
 
-    a->shared.frontend->is_resting =
+    a->shared.frontend->runs_only_urgent =
         now < a->rest_ends && http_server_needs_turns(a->shared.server);
     if (now >= a->raise_at) {
         raise_level(a);
@@ -343,11 +343,11 @@ void api_take(struct api *a)
     for (enum lane lane = 0; lane < frontend_lanes(a->shared.frontend); lane++) {
         struct turn_share share = {0};
 
-        while (!TAILQ_EMPTY(&a->fresh[lane]) && share_take(a->shared.calls, &share)) {
-            gateway_serve(take_first(&a->fresh[lane]));
+        while (!TAILQ_EMPTY(&a->new_requests[lane]) && turn_share_take(a->shared.calls, &share)) {
+            gateway_serve(take_first(&a->new_requests[lane]));
         }
     }
-    grpc_take(a->grpc);
+    grpc_take_requests(a->grpc);
 }
 
 void api_turn(struct api *a)
@@ -361,7 +361,7 @@ void api_turn(struct api *a)
     etcd_health_turn(a->shared.frontend);
     grpc_turn(a->grpc);
     http_server_turn(a->shared.server, now);
-    if (!a->shared.frontend->is_resting) {
+    if (!a->shared.frontend->runs_only_urgent) {
         mono_ms end = mono_now_ms();
 
         a->rest_ends = end + min_u64(end - now, REST_MAX_MS);
@@ -370,7 +370,7 @@ void api_turn(struct api *a)
 
 mono_ms api_due(const struct api *a)
 {
-    bool is_idle = TAILQ_EMPTY(&a->fresh[LANE_URGENT]) && TAILQ_EMPTY(&a->fresh[LANE_NORMAL]) &&
+    bool is_idle = TAILQ_EMPTY(&a->new_requests[LANE_URGENT]) && TAILQ_EMPTY(&a->new_requests[LANE_NORMAL]) &&
                    !exchanges_have_work(&a->shared);
     mono_ms due = is_idle ? http_server_due(a->shared.server) : a->shared.calls->now;
 

@@ -1,7 +1,7 @@
 /* api.h - the [api] port: passes etcd's v3 calls and raftd's own paths to the call engine, as JSON
  * over HTTP and as gRPC (raftd-api(7)).
  *
- * One turn: api_take() after calls_begin(), and api_turn() after calls_run().
+ * One turn: api_take_requests() after calls_begin(), and api_turn() after calls_run().
  * Threads: loop thread only.
  * Ownership: the engine is borrowed. calls_done() comes before api_close(). */
 #ifndef RAFTD_PORTS_API_API_H
@@ -29,7 +29,7 @@ struct api_config {
     struct owners *owners;        /* borrowed */
     bool is_open;                 /* other hosts may connect */
     const struct buf *host_names; /* as in http_server_config */
-    struct http_screen screen;    /* must pass each client on to api_take_client() */
+    struct http_screen screen;    /* must pass each client on to api_accept_client() */
     uint32_t streams_max;
     uint64_t descriptors;   /* the process's limit of open files */
     struct cursor document; /* the answer to /v1/openapi.json; borrowed */
@@ -41,13 +41,13 @@ int api_open(struct event_base *base, struct calls *calls, const struct api_conf
              struct api **out);
 /* Closes the port and its connections, and frees `a`, which may be NULL. */
 void api_close(struct api *a);
-void api_take_client(struct api *a, int fd, bool is_allowed);
+void api_accept_client(struct api *a, int fd, bool is_allowed);
 void api_set_tls(struct api *a, struct tls_context *tls);
 /* Replaces the list of users and takes ownership of it. The open calls of users whose line has
  * changed are aborted. Returns false if the list is the same as before. */
 bool api_set_users(struct api *a, struct users *users);
 
-void api_take(struct api *a);
+void api_take_requests(struct api *a);
 void api_turn(struct api *a);
 mono_ms api_due(const struct api *a); /* Returns when the port next needs a turn, or UINT64_MAX. */
 
@@ -59,7 +59,7 @@ bool api_is_drained(const struct api *a);
 const struct client_limit *api_limits(const struct api *a);
 /* Records that other clients of raftd use `count` descriptors now. If too few are left, the port
  * accepts fewer connections. */
-void api_lend_descriptors(struct api *a, uint64_t count);
+void api_set_descriptors_used_elsewhere(struct api *a, uint64_t count);
 
 struct api_stats {
     struct http_stats http;

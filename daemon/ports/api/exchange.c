@@ -75,13 +75,13 @@ static void exchange_free(struct exchange *x)
 
 /* Gives a new call the facts about its connection. An overflow connection that renews or revokes a
  * lease is admitted in any case, because it is not a new client but has lost its member. */
-void exchange_introduce(struct call *call, struct http_conn *c, struct owners *owners)
+void exchange_attach_connection(struct call *call, struct http_conn *c, struct owners *owners)
 {
     if (!c) {
         return;
     }
     call->connection = (uint32_t)http_socket(c);
-    call->is_overflow = !http_admits(c, method_lane(call->method) == LANE_URGENT);
+    call->is_overflow = !http_try_admit(c, method_lane(call->method) == LANE_URGENT);
     if (owners_has_list(owners)) {
         owners_check_listed(owners, call, http_connection_memory(c, sizeof(struct client_origin)),
                             http_socket(c));
@@ -92,7 +92,7 @@ void exchange_start(struct exchange *x, const struct user *user)
 {
     http_forget_body(x->request);
     x->call->user = user;
-    exchange_introduce(x->call, http_conn_of(x->request), x->shared->owners);
+    exchange_attach_connection(x->call, http_conn_of(x->request), x->shared->owners);
     calls_start(x->call);
 }
 
@@ -147,7 +147,7 @@ void exchange_hold(void *exchange)
     struct exchange *x = exchange;
 
     x->is_held = true;
-    http_watch_end(x->request);
+    http_cancel_at_eof(x->request);
 }
 
 /* Returns true if another message may be sent to the client now. A lock candidate or watcher that
@@ -161,7 +161,7 @@ bool exchange_has_room(void *exchange)
         return false;
     }
     return !has_backlog(x) && http_unsent(x->request) < HTTP_UNREAD_MAX &&
-           !http_server_is_crowded(x->shared->server);
+           !http_server_output_is_full(x->shared->server);
 }
 
 bool exchange_fits(void *exchange, size_t size)
@@ -171,7 +171,7 @@ bool exchange_fits(void *exchange, size_t size)
 
 /* ---- Large messages ---- */
 
-static const ProtobufCMessage *keep(struct pool *pool, const ProtobufCMessage *message)
+static const ProtobufCMessage *copy_message(struct pool *pool, const ProtobufCMessage *message)
 {
     const ProtobufCMessageDescriptor *type = message->descriptor;
     void *copy = pool_dup(pool, message, type->sizeof_message);
@@ -199,7 +199,7 @@ static void add_to_backlog(struct exchange *x, const ProtobufCMessage *message, 
         .size = size + (is_stream ? strlen(JSON_RESULT_BEGIN JSON_RESULT_END) : 0),
         .is_stream = is_stream};
     item->pool.spare = NULL; /* the pool may outlive the engine */
-    transcoder_begin(&item->json, keep(&item->pool, message));
+    transcoder_begin(&item->json, copy_message(&item->pool, message));
     item->memory = item->pool.size + min_u64(size, VALUES_COUNTED);
     STAILQ_INSERT_TAIL(&x->backlog, item, link);
     x->backlog_memory += item->memory;
@@ -269,7 +269,7 @@ void exchanges_send(struct exchange_shared *shared)
 
     for (struct exchange *x = TAILQ_FIRST(&shared->sending), *next; x; x = next) {
         next = TAILQ_NEXT(x, link);
-        if (can_send(x) && share_take(shared->calls, &share)) {
+        if (can_send(x) && turn_share_take(shared->calls, &share)) {
             send_more(x);
         }
     }
@@ -367,7 +367,7 @@ bool exchange_is_patroni(const struct exchange *x)
 /* Returns true if the connection should be broken off after this error, because Patroni, and
  * perhaps other clients, try another member only if the connection fails. This applies on a removed
  * node, and to a 503 for Patroni. LavinMQ, in contrast, has to get "no leader" intact. */
-static bool breaks_off(const struct exchange *x, const struct call_error *error)
+static bool should_break_connection(const struct exchange *x, const struct call_error *error)
 {
     return !x->is_streaming &&
            (error->code == -RD_EREMOVED || (x->status == 503 && exchange_is_patroni(x)));
@@ -385,7 +385,7 @@ static void v3_end(void *exchange, const void *answer, const struct call_error *
     } else if (answer) {
         (void)encode(x, answer, false);
     }
-    if (error && breaks_off(x, error)) {
+    if (error && should_break_connection(x, error)) {
         http_reply_cut(x->request, x->status, HTTP_TYPE_JSON, x->body);
         exchange_free(x);
     } else {

@@ -65,7 +65,7 @@ extern const struct sink exchange_v2; /* answers a range of one key in the forma
 void exchange_start(struct exchange *x, const struct user *user);
 
 /* Gives a new call, of HTTP/1.1 or gRPC, the facts about its connection `c`, which may be NULL. */
-void exchange_introduce(struct call *call, struct http_conn *c, struct owners *owners);
+void exchange_attach_connection(struct call *call, struct http_conn *c, struct owners *owners);
 
 /* Closes the client's connection without ending the answer, and frees the exchange. All sinks share
  * this callback and the next three. */
@@ -103,7 +103,7 @@ struct health_path {
     void (*put)(struct exchange *x, const struct user *user); /* sets status, type and body */
 };
 /* Returns the health or metrics path that the request asks for, or NULL if it has another path. */
-const struct health_path *probe_find(const struct http_request *r);
+const struct health_path *health_path_find(const struct http_request *r);
 
 /* gateway.c */
 /* Finds the etcd method of the request's path, and stores it in the exchange. Returns the lane in

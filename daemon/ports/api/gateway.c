@@ -10,7 +10,7 @@
 
 /* Returns the rest of `text` after `prefix`, or NULL if `text` is NULL or does not begin with
  * it. */
-static const char *after(const char *prefix, const char *text)
+static const char *skip_prefix(const char *prefix, const char *text)
 {
     return text && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
 }
@@ -85,8 +85,8 @@ static bool has_verb(struct exchange *x, enum http_method wanted)
  * User-Agent. */
 static bool is_from_browser(const struct http_request *r)
 {
-    const struct health_path *probe = probe_find(r);
-    bool reads_by_get = after(V2_KEYS, http_path(r)) || after(V1_PATHS, http_path(r)) ||
+    const struct health_path *probe = health_path_find(r);
+    bool reads_by_get = skip_prefix(V2_KEYS, http_path(r)) || skip_prefix(V1_PATHS, http_path(r)) ||
                         (probe && !probe->is_public);
 
     return http_is_from_browser(r, reads_by_get);
@@ -96,7 +96,7 @@ static bool is_from_browser(const struct http_request *r)
 
 /* Returns true if the client seems to be Patroni or LavinMQ, which switch to another member by
  * themselves. LavinMQ is recognized by the lack of the headers that HTTP libraries add. */
-static bool moves_on(const struct exchange *x)
+static bool client_switches_member(const struct exchange *x)
 {
     return exchange_is_patroni(x) ||
            (!http_header(x->request, "User-Agent") && !http_header(x->request, "Accept-Encoding") &&
@@ -112,7 +112,7 @@ static int read_v3(const struct exchange *x, struct messages *out, struct buf *w
     const struct buf *body = http_body(x->request);
 
     return body->size > size_max ? -RD_ETOO_LARGE
-                                 : transcode_in(cursor_over(body->data, body->size),
+                                 : transcode_from_json(cursor_over(body->data, body->size),
                                                 x->method->request, count_max, out, why);
 }
 
@@ -124,7 +124,7 @@ static int read_v2(const struct exchange *x, struct messages *out, struct buf *w
     if (strstr(http_query(x->request), "wait=true")) {
         return buf_fail(why, -RD_EINVALID, "raftd has no watches in v2; use /v3/watch");
     }
-    http_unescape(after(V2_KEYS, http_path(x->request)), &key);
+    http_unescape(skip_prefix(V2_KEYS, http_path(x->request)), &key);
     range->key = (ProtobufCBinaryData){key.size, pool_keep(&out->pool, key.data)};
     out->items = pool_list(&out->pool, 1);
     out->items[out->count++] = range;
@@ -138,7 +138,7 @@ static void feed(struct call *call, const struct messages *requests)
     static const struct pool none;
 
     for (uint32_t i = 0; i < requests->count; i++) {
-        call_feed(call, requests->items[i], i + 1 < requests->count ? none : requests->pool);
+        call_add_request(call, requests->items[i], i + 1 < requests->count ? none : requests->pool);
     }
     call_half_close(call);
 }
@@ -157,11 +157,11 @@ static void start(struct exchange *x, const struct sink *sink, request_reader *r
     int code = headers_read(x->request, NULL, &why);
     code = code ? code : read(x, &requests, &why);
     if (code == 0) {
-        const bool moves = x->method->flags & (ETCD_RENEWS | ETCD_REVOKES) && moves_on(x);
+        const bool moves = x->method->flags & (ETCD_RENEWS | ETCD_REVOKES) && client_switches_member(x);
 
         x->call =
             call_new(x->shared->frontend, etcd_admit(x->shared->calls, x->method, moves), sink, x);
-        x->call->moves_on = moves;
+        x->call->retries_elsewhere = moves;
         feed(x->call, &requests);
         exchange_start(x, user);
         return;
@@ -223,7 +223,7 @@ static void send_probe(struct exchange *x, const struct health_path *probe, cons
  * /v1/, which a scraper understands, and not the 400 of etcd's calls. */
 static void serve_probe(struct exchange *x)
 {
-    const struct health_path *probe = probe_find(x->request);
+    const struct health_path *probe = health_path_find(x->request);
     const struct user *user = NULL;
 
     if (!probe) {
@@ -242,12 +242,12 @@ void gateway_serve(struct exchange *x)
     if (v1_send_document(x)) {
         return;
     }
-    bool is_v1 = after(V1_PATHS, http_path(x->request));
+    bool is_v1 = skip_prefix(V1_PATHS, http_path(x->request));
     if (is_from_browser(x->request)) {
         refuse(x, is_v1 ? &exchange_v1 : &exchange_v3, ETCD_BROWSER);
     } else if (is_v1) {
         serve_v1(x);
-    } else if (!x->method && !after(V2_KEYS "/", http_path(x->request))) {
+    } else if (!x->method && !skip_prefix(V2_KEYS "/", http_path(x->request))) {
         serve_probe(x);
     } else if (has_verb(x, x->method ? HTTP_POST : HTTP_GET)) {
         serve_etcd(x);
@@ -256,9 +256,9 @@ void gateway_serve(struct exchange *x)
 
 enum lane gateway_route(struct exchange *x)
 {
-    const char *path = after("/v3/", http_path(x->request));
+    const char *path = skip_prefix("/v3/", http_path(x->request));
 
-    path = path ? path : after("/v3beta/", http_path(x->request));
+    path = path ? path : skip_prefix("/v3beta/", http_path(x->request));
     x->method = path ? etcd_find(path) : NULL;
     return method_lane(x->method ? &x->method->method : v1_find(x->request));
 }
@@ -269,7 +269,7 @@ int gateway_put_refusal(const struct http_refusal *refusal, const char *begin, s
                                      .why = refusal->why,
                                      .detail = refusal->code == -RD_EINVALID ? ETCD_MALFORMED : 0};
 
-    if (!after(" " V1_PATHS, strchr(begin, ' '))) {
+    if (!skip_prefix(" " V1_PATHS, strchr(begin, ' '))) {
         int status = exchange_put_error(etcd_translate(&error), out);
 
         return refusal->code == -RD_EINVALID ? refusal->status : status;

@@ -40,17 +40,17 @@ void grpc_close(struct grpc *g)
     mem_free(g);
 }
 
-void grpc_take(struct grpc *g)
+void grpc_take_requests(struct grpc *g)
 {
     struct turn_share ends = share_of_ends;
 
-    while (!TAILQ_EMPTY(&g->closing) && share_take(g->calls, &ends)) {
+    while (!TAILQ_EMPTY(&g->closing) && turn_share_take(g->calls, &ends)) {
         session_close_next(TAILQ_FIRST(&g->closing));
     }
     for (enum lane lane = 0; lane < LANES; lane++) {
         struct turn_share share = {0};
 
-        while (!TAILQ_EMPTY(&g->unread[lane]) && share_take(g->calls, &share)) {
+        while (!TAILQ_EMPTY(&g->unread[lane]) && turn_share_take(g->calls, &share)) {
             session_read(TAILQ_FIRST(&g->unread[lane]));
         }
     }
@@ -58,7 +58,7 @@ void grpc_take(struct grpc *g)
         struct turn_share share = {0};
         struct rpc *r;
 
-        while ((r = TAILQ_FIRST(&g->ready[lane])) != NULL && share_take(g->calls, &share)) {
+        while ((r = TAILQ_FIRST(&g->ready[lane])) != NULL && turn_share_take(g->calls, &share)) {
             rpc_set_ready(r, false);
             rpc_step(r);
         }
@@ -67,7 +67,7 @@ void grpc_take(struct grpc *g)
 
 /* ---- The sweep ---- */
 
-static mono_ms waited(struct rpc *r, enum flow flow, bool waits)
+static mono_ms track_wait(struct rpc *r, enum flow flow, bool waits)
 {
     mono_ms now = r->session->grpc->calls->now, *since = &r->waits_since[flow];
 
@@ -87,7 +87,7 @@ static mono_ms reader_timeout_ms(const struct rpc *r)
 {
     const struct grpc *g = r->session->grpc;
 
-    if (grpc_is_crowded(g, FLOW_OUT) || g->config.frontend->is_draining) {
+    if (grpc_exceeds_memory(g, FLOW_OUT) || g->config.frontend->is_draining) {
         return HTTP_CROWDED_MS;
     }
     return r->has_status ? HTTP_STALL_MS : UINT64_MAX;
@@ -101,7 +101,7 @@ static bool waits_for_turn(const struct rpc *r)
     const struct session *s = r->session;
 
     return s->has_sent && nghttp2_session_get_stream_remote_window_size(s->h2, r->id) > 0 &&
-           (s->grpc->config.frontend->is_draining || !grpc_is_crowded(s->grpc, FLOW_OUT));
+           (s->grpc->config.frontend->is_draining || !grpc_exceeds_memory(s->grpc, FLOW_OUT));
 }
 
 static void cut_slow_writer(struct rpc *r)
@@ -120,11 +120,11 @@ static void reset_slow_reader(struct rpc *r)
 
 /* Ends the rpc with `end` if the turn's share `ends` allows it. Otherwise the next turn sweeps
  * again. */
-static void end_within(struct turn_share *ends, struct rpc *r, void (*end)(struct rpc *r))
+static void end_if_share_allows(struct turn_share *ends, struct rpc *r, void (*end)(struct rpc *r))
 {
     struct grpc *g = r->session->grpc;
 
-    if (share_take(g->calls, ends)) {
+    if (turn_share_take(g->calls, ends)) {
         end(r);
     } else {
         g->sweep_at = g->calls->now;
@@ -140,12 +140,12 @@ static bool sweep_rpc(struct rpc *r, struct turn_share *ends)
     bool has_unsent = !STAILQ_EMPTY(&r->out) || (r->has_status && r->has_headers);
 
     if (r->deadline && !r->has_status && g->calls->now >= r->deadline) {
-        end_within(ends, r, rpc_expire);
-    } else if (waited(r, FLOW_IN, rpc_lacks_bytes(r)) >=
+        end_if_share_allows(ends, r, rpc_expire);
+    } else if (track_wait(r, FLOW_IN, rpc_lacks_bytes(r)) >=
                (is_stopping ? HTTP_CROWDED_MS : HTTP_REQUEST_MS)) {
-        end_within(ends, r, cut_slow_writer);
-    } else if (waited(r, FLOW_OUT, has_unsent && !waits_for_turn(r)) >= reader_timeout_ms(r)) {
-        end_within(ends, r, reset_slow_reader);
+        end_if_share_allows(ends, r, cut_slow_writer);
+    } else if (track_wait(r, FLOW_OUT, has_unsent && !waits_for_turn(r)) >= reader_timeout_ms(r)) {
+        end_if_share_allows(ends, r, reset_slow_reader);
     }
     return has_unsent || r->is_ready || rpc_lacks_bytes(r) || (r->deadline && !r->has_status);
 }
@@ -160,28 +160,28 @@ static void sweep(struct session *s, struct turn_share *ends)
     bool waits = false;
 
     if (g->is_removed && !s->shutdown_phase) {
-        s->shutdown_phase = NOTIFIED;
-        s->farewell_at = 0;
+        s->shutdown_phase = SESSION_NOTIFIED;
+        s->shutdown_at = 0;
     }
-    if (g->calls->now >= s->farewell_at || (g->config.frontend->is_draining && !s->shutdown_phase)) {
-        session_advance(s);
+    if (g->calls->now >= s->shutdown_at || (g->config.frontend->is_draining && !s->shutdown_phase)) {
+        session_advance_shutdown(s);
     }
     TAILQ_FOREACH (r, &s->streams, link) {
         waits |= sweep_rpc(r, ends);
     }
     s->has_sent = false;
-    session_time(s, waits || s->shutdown_phase == NOTIFIED);
-    g->sweep_at = mono_earlier(g->sweep_at, s->farewell_at);
+    session_set_timed(s, waits || s->shutdown_phase == SESSION_NOTIFIED);
+    g->sweep_at = mono_earlier(g->sweep_at, s->shutdown_at);
 }
 
 /* Makes the next turn sweep all sessions. A shutdown notice then goes out before any stream ends,
  * so that the client resumes on another member. */
-void grpc_review(struct grpc *g)
+void grpc_check_all_sessions(struct grpc *g)
 {
     struct session *s;
 
     LIST_FOREACH (s, &g->sessions, link) {
-        session_time(s, true);
+        session_set_timed(s, true);
     }
     g->sweep_at = 0;
 }
@@ -195,7 +195,7 @@ void grpc_turn(struct grpc *g)
     }
     if (g->is_removed != node_is_removed(g->calls->config.node)) {
         g->is_removed = !g->is_removed;
-        grpc_review(g);
+        grpc_check_all_sessions(g);
     }
     if (g->calls->now < g->sweep_at || LIST_EMPTY(&g->timed)) {
         return;

@@ -1,7 +1,7 @@
 /* grpc.h - the gRPC transport: turns the streams of HTTP/2 into calls of the engine. For this
  * directory only.
  *
- * One turn: grpc_take() after calls_begin(), and grpc_turn() before http_server_turn().
+ * One turn: grpc_take_requests() after calls_begin(), and grpc_turn() before http_server_turn().
  * Limits: those of ports/http/server.h for memory and time. They end one stream, never its
  * connection.
  * Ownership: calls_done() and the end of all connections come before grpc_close(). */
@@ -34,14 +34,14 @@ extern const struct http2_handler grpc_handler; /* its `user` argument is a stru
 struct grpc *grpc_open(const struct grpc_config *config);
 void grpc_close(struct grpc *g);
 /* Parses one turn's share of the received bytes, and starts the calls. */
-void grpc_take(struct grpc *g);
+void grpc_take_requests(struct grpc *g);
 void grpc_turn(struct grpc *g);
 /* Returns when the gRPC transport next needs a turn, or UINT64_MAX. */
 mono_ms grpc_due(const struct grpc *g);
 bool grpc_lacks_memory(const struct grpc *g);
 /* Makes the next turn check every connection. If raftd is stopping or was removed from the cluster,
  * the clients then get a GOAWAY. */
-void grpc_review(struct grpc *g);
+void grpc_check_all_sessions(struct grpc *g);
 
 /* Returns the connection of a gRPC call's `client`, or NULL if it is closed. */
 struct http_conn *grpc_conn_of(const void *client);

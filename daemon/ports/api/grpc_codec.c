@@ -149,7 +149,7 @@ static struct cursor next_bytes(struct encode_walk *w)
     return then.left ? then : cursor_over(w->piece, (size_t)(encode_part(w) - w->piece));
 }
 
-struct grpc_outgoing *parcel_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
+struct grpc_outgoing *grpc_outgoing_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
                           struct pool *parts)
 {
     size_t ready = GRPC_PREFIX + (size <= GRPC_PIECE_MAX ? size : 0);
@@ -175,7 +175,7 @@ struct grpc_outgoing *parcel_new(struct heap *heap, const ProtobufCMessage *mess
     return p;
 }
 
-size_t parcel_read(struct grpc_outgoing *p, uint8_t *to, size_t room)
+size_t grpc_outgoing_read(struct grpc_outgoing *p, uint8_t *to, size_t room)
 {
     size_t wanted = min_u64(room, p->left);
 
@@ -188,7 +188,7 @@ size_t parcel_read(struct grpc_outgoing *p, uint8_t *to, size_t room)
     return wanted;
 }
 
-void parcel_free(struct heap *heap, struct grpc_outgoing *p)
+void grpc_outgoing_free(struct heap *heap, struct grpc_outgoing *p)
 {
     if (p->walk) {
         pool_done(&p->walk->pool);

@@ -22,11 +22,11 @@ struct grpc_outgoing {
 
 /* Creates an outgoing message whose packed size is `size`. A large message takes ownership of the
  * pool `parts`, which holds all of it but its outermost struct. */
-struct grpc_outgoing *parcel_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
+struct grpc_outgoing *grpc_outgoing_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
                           struct pool *parts);
 /* Copies up to `room` further bytes of the encoded message to `to`, and returns their number. */
-size_t parcel_read(struct grpc_outgoing *p, uint8_t *to, size_t room);
-void parcel_free(struct heap *heap, struct grpc_outgoing *p);
+size_t grpc_outgoing_read(struct grpc_outgoing *p, uint8_t *to, size_t room);
+void grpc_outgoing_free(struct heap *heap, struct grpc_outgoing *p);
 
 /* ---- Decodes a request of etcd.proto from untrusted bytes. Threads: any ---- */
 

@@ -23,7 +23,7 @@ enum {
 
 enum flow { FLOW_IN, FLOW_OUT, FLOWS }; /* memory for requests, and for answers */
 
-enum shutdown_phase { STAYS, NOTIFIED, TAKES_NO_MORE };
+enum shutdown_phase { SESSION_OPEN, SESSION_NOTIFIED, SESSION_REFUSING };
 
 TAILQ_HEAD(rpcs, rpc);
 TAILQ_HEAD(sessions, session);
@@ -34,7 +34,7 @@ struct rpc {
     TAILQ_ENTRY(rpc) postponed;
     struct session *session;
     int32_t id; /* of its stream; 0 once the stream is closed */
-    bool is_ready, is_lasting;
+    bool is_ready, is_long_lived;
     size_t memory[FLOWS];
     mono_ms waits_since[FLOWS]; /* when a sweep first saw it wait for the client; else 0 */
     mono_ms deadline;           /* from the header grpc-timeout; 0 if there is none */
@@ -72,13 +72,13 @@ struct session {
     bool has_sent;        /* it has sent a part of an answer since the last sweep */
     struct rpcs streams;  /* the oldest first */
     uint32_t rpcs;        /* counts also the rpcs whose stream is closed */
-    uint32_t lasting;     /* counts its long-lived rpcs, which may stay open forever */
+    uint32_t long_lived;     /* counts its long-lived rpcs, which may stay open forever */
     uint32_t streams_max; /* its current limit of rpcs */
     size_t memory[FLOWS];
     uint64_t round;
     struct rpcs postponed;
     enum shutdown_phase shutdown_phase;
-    mono_ms farewell_at; /* when it stops accepting calls, even if its ping is unanswered */
+    mono_ms shutdown_at; /* when it stops accepting calls, even if its ping is unanswered */
 };
 
 struct grpc {
@@ -87,7 +87,7 @@ struct grpc {
     struct heap heap;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *option;
-    uint32_t lasting;     /* long-lived rpcs of all sessions */
+    uint32_t long_lived;     /* long-lived rpcs of all sessions */
     uint32_t streams_max; /* the limit of a session grows up to this */
     LIST_HEAD(, session) sessions, timed;
     struct sessions unread[LANES];
@@ -101,11 +101,11 @@ struct grpc {
 /* grpc_rpc.c: creates an rpc for the new stream `id`, and charges its memory to the session. */
 struct rpc *rpc_new(struct session *s, int32_t id);
 /* Cleans up after the rpc's stream has closed, and abandons its call. The rpc may be freed. */
-void rpc_closed(struct rpc *r);
+void rpc_on_stream_closed(struct rpc *r);
 /* Frees the rpc if its stream, its call and its requests have all ended. */
 void rpc_release(struct rpc *r);
-void rpc_set_lasting(struct rpc *r);
-void session_time(struct session *s, bool is_timed);
+void rpc_set_long_lived(struct rpc *r);
+void session_set_timed(struct session *s, bool is_timed);
 /* Schedules a write for the session, because it has something to send. */
 void session_wake(struct session *s);
 void rpc_set_ready(struct rpc *r, bool is_ready);
@@ -115,7 +115,7 @@ void rpc_refund(struct rpc *r, enum flow flow, size_t size);
 void rpc_drop_input(struct rpc *r, size_t size);
 /* Removes and frees the first message in the rpc's output queue. */
 void rpc_drop_output(struct rpc *r);
-bool grpc_is_crowded(const struct grpc *g, enum flow flow);
+bool grpc_exceeds_memory(const struct grpc *g, enum flow flow);
 bool session_has_memory(const struct session *s, enum flow flow, size_t more);
 
 /* grpc_reply.c: answers. The functions below end the rpc, and abandon a call that is still
@@ -146,7 +146,7 @@ void sessions_init(struct grpc *g);
 /* Passes the next slice of the session's received bytes to nghttp2. */
 void session_read(struct session *s);
 /* Takes the next step of a graceful shutdown: first the notice, and then the final GOAWAY. */
-void session_advance(struct session *s);
+void session_advance_shutdown(struct session *s);
 /* Frees a session whose `h2` is already gone, unless it still has rpcs. */
 void session_release(struct session *s);
 /* Closes one stream of a session that has lost its connection, or its nghttp2 session if no stream

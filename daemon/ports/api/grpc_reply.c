@@ -65,7 +65,7 @@ bool session_next_round(struct session *s)
 
 /* Fills one DATA frame of an rpc for nghttp2. nghttp2 asks the oldest stream until it has nothing
  * left, so for fairness an rpc that has had its frame of this round is deferred. */
-static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room, uint32_t *flags,
+static ssize_t provide_data(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room, uint32_t *flags,
                        nghttp2_data_source *source, void *session)
 {
     struct rpc *r = source->ptr;
@@ -78,7 +78,7 @@ static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room
         return NGHTTP2_ERR_DEFERRED;
     }
     while (size < room && !STAILQ_EMPTY(&r->out)) {
-        size += parcel_read(STAILQ_FIRST(&r->out), to + size, room - size);
+        size += grpc_outgoing_read(STAILQ_FIRST(&r->out), to + size, room - size);
         if (STAILQ_FIRST(&r->out)->left == 0) {
             rpc_drop_output(r);
         }
@@ -103,7 +103,7 @@ static ssize_t provide(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room
 static void begin_answer(struct rpc *r)
 {
     static const nghttp2_extpri first = {.urgency = NGHTTP2_EXTPRI_URGENCY_HIGH};
-    const nghttp2_data_provider body = {{.ptr = r}, provide};
+    const nghttp2_data_provider body = {{.ptr = r}, provide_data};
     struct session *s = r->session;
     nghttp2_nv head[2];
 
@@ -138,7 +138,7 @@ static void send_message(void *rpc, const void *message)
 
         rpc_refuse(r, &error);
     } else if (!r->has_status) {
-        struct grpc_outgoing *p = parcel_new(&g->heap, message, (uint32_t)size, &g->calls->scratch);
+        struct grpc_outgoing *p = grpc_outgoing_new(&g->heap, message, (uint32_t)size, &g->calls->scratch);
 
         STAILQ_INSERT_TAIL(&r->out, p, link);
         rpc_charge(r, FLOW_OUT, p->memory);
@@ -271,7 +271,7 @@ static void end(void *rpc, const void *answer, const struct call_error *error)
     if (!error) {
         finish(r, (struct etcd_status){0}, false);
     } else if (error->code == -RD_ETOO_MANY && error->why &&
-               call->method->flags & (METHOD_HELD | METHOD_SETTLES)) {
+               call->method->flags & (METHOD_HELD | METHOD_CLIENT_STAYS)) {
         finish_cut(r, error->why, false);
     } else {
         finish(r, etcd_status_of(r->method, call, error), call->kind == CALL_WRITE);
@@ -309,7 +309,7 @@ static bool has_room(void *rpc)
 {
     const struct rpc *r = rpc;
 
-    if (grpc_is_crowded(r->session->grpc, FLOW_OUT)) {
+    if (grpc_exceeds_memory(r->session->grpc, FLOW_OUT)) {
         return !r->call->is_held && r->memory[FLOW_OUT] == 0;
     }
     return r->memory[FLOW_OUT] < RPC_UNREAD_MAX;

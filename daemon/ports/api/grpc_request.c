@@ -107,7 +107,7 @@ bool rpc_lacks_bytes(const struct rpc *r)
            (!r->call || (r->in.size > 0 && r->in.size < size_needed(r)));
 }
 
-static void refuse_form(struct rpc *r)
+static void refuse_if_malformed(struct rpc *r)
 {
     size_t needed = size_needed(r);
     size_t size_max = r->method->flags & ETCD_PUBLIC ? HTTP_SMALL_MAX : GRPC_MESSAGE_MAX;
@@ -188,8 +188,8 @@ static void feed(struct rpc *r)
         }
         void *request = take_request(r, &pool);
         if (request) {
-            call_feed(r->call, request, pool);
-            refuse_form(r);
+            call_add_request(r->call, request, pool);
+            refuse_if_malformed(r);
         }
     }
     if (!r->has_status) {
@@ -251,9 +251,9 @@ static void new_call(struct rpc *r, const struct user *user)
     r->call->user = user;
     r->call->is_duplex = true;
     r->call->wants_leader = r->wants_leader;
-    exchange_introduce(r->call, r->session->conn, config->owners);
+    exchange_attach_connection(r->call, r->session->conn, config->owners);
     if (r->method->method.flags & (METHOD_STREAM | METHOD_HELD)) {
-        rpc_set_lasting(r);
+        rpc_set_long_lived(r);
     }
 }
 
@@ -273,7 +273,7 @@ static void start(struct rpc *r, const struct user *user)
 
         if (request) {
             new_call(r, user);
-            call_feed(r->call, request, pool);
+            call_add_request(r->call, request, pool);
             calls_start(r->call);
         }
     }
@@ -286,16 +286,16 @@ void rpc_step(struct rpc *r)
     const struct user *user = NULL;
 
     if (!r->session->conn) {
-        rpc_closed(r);
+        rpc_on_stream_closed(r);
         return;
     }
-    session_time(r->session, true);
+    session_set_timed(r->session, true);
     if (!r->call) {
         refuse_method(r);
         user = r->has_status ? NULL : identify(r);
     }
     if (!r->has_status) {
-        refuse_form(r);
+        refuse_if_malformed(r);
     }
     if (!r->has_status && r->call) {
         feed(r);

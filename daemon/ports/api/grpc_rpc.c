@@ -4,7 +4,7 @@
 #include "core/call/calls.h"
 #include "ports/api/grpc_internal.h"
 
-void session_time(struct session *s, bool is_timed)
+void session_set_timed(struct session *s, bool is_timed)
 {
     if (is_timed && !s->is_timed) {
         LIST_INSERT_HEAD(&s->grpc->timed, s, timed);
@@ -17,28 +17,28 @@ void session_time(struct session *s, bool is_timed)
 void session_wake(struct session *s)
 {
     if (s->conn) {
-        session_time(s, true);
+        session_set_timed(s, true);
         http2_wake(s->conn);
     }
 }
 
 /* ---- Memory ---- */
 
-bool grpc_is_crowded(const struct grpc *g, enum flow flow)
+bool grpc_exceeds_memory(const struct grpc *g, enum flow flow)
 {
-    size_t streams = min_u64(GRPC_STREAMS_MIN + g->lasting, g->streams_max);
+    size_t streams = min_u64(GRPC_STREAMS_MIN + g->long_lived, g->streams_max);
 
     return g->memory[flow] > HTTP_MEMORY_MAX + (flow == FLOW_IN ? streams * RPC_MEMORY : 0);
 }
 
 bool grpc_lacks_memory(const struct grpc *g)
 {
-    return grpc_is_crowded(g, FLOW_IN) || grpc_is_crowded(g, FLOW_OUT);
+    return grpc_exceeds_memory(g, FLOW_IN) || grpc_exceeds_memory(g, FLOW_OUT);
 }
 
 bool session_has_memory(const struct session *s, enum flow flow, size_t more)
 {
-    return !grpc_is_crowded(s->grpc, flow) || s->memory[flow] + more <= SESSION_MEMORY;
+    return !grpc_exceeds_memory(s->grpc, flow) || s->memory[flow] + more <= SESSION_MEMORY;
 }
 
 void rpc_charge(struct rpc *r, enum flow flow, size_t size)
@@ -68,7 +68,7 @@ void rpc_drop_output(struct rpc *r)
 
     STAILQ_REMOVE_HEAD(&r->out, link);
     rpc_refund(r, FLOW_OUT, p->memory);
-    parcel_free(&r->session->grpc->heap, p);
+    grpc_outgoing_free(&r->session->grpc->heap, p);
 }
 
 /* ---- Creating, queuing and freeing ---- */
@@ -88,13 +88,13 @@ struct rpc *rpc_new(struct session *s, int32_t id)
 /* Marks the rpc as long-lived, and doubles the connection's limit of streams if more than half of
  * it is used by such rpcs. A client queues the calls above that limit. So a burst of short calls,
  * which does not raise it, waits at the client instead of being refused. */
-void rpc_set_lasting(struct rpc *r)
+void rpc_set_long_lived(struct rpc *r)
 {
     struct session *s = r->session;
 
-    r->is_lasting = true;
-    s->grpc->lasting++;
-    if (++s->lasting > s->streams_max / 2 && s->streams_max < s->grpc->streams_max) {
+    r->is_long_lived = true;
+    s->grpc->long_lived++;
+    if (++s->long_lived > s->streams_max / 2 && s->streams_max < s->grpc->streams_max) {
         s->streams_max = min_u32(2 * s->streams_max, s->grpc->streams_max);
         nghttp2_settings_entry more = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, s->streams_max};
         (void)nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, &more, 1);
@@ -131,15 +131,15 @@ void rpc_release(struct rpc *r)
 
     if (!r->id && !r->call && r->requests == 0) {
         rpc_refund(r, FLOW_IN, r->memory[FLOW_IN]);
-        r->session->lasting -= r->is_lasting;
-        r->session->grpc->lasting -= r->is_lasting;
+        r->session->long_lived -= r->is_long_lived;
+        r->session->grpc->long_lived -= r->is_long_lived;
         r->session->rpcs--;
         heap_free(heap, r->text);
         heap_free(heap, r);
     }
 }
 
-void rpc_closed(struct rpc *r)
+void rpc_on_stream_closed(struct rpc *r)
 {
     TAILQ_REMOVE(&r->session->streams, r, link);
     r->id = 0;

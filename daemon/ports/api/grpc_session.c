@@ -17,18 +17,18 @@ static const uint8_t last_ping[8] = {'s', 't', 'o', 'p', 'p', 'i', 'n', 'g'};
 
 /* Sends the shutdown notice or, at the second call, the final GOAWAY. A ping lies between the two,
  * and its answer comes after all calls that the client began before it saw the notice. */
-void session_advance(struct session *s)
+void session_advance_shutdown(struct session *s)
 {
-    if (s->shutdown_phase == STAYS) {
+    if (s->shutdown_phase == SESSION_OPEN) {
         (void)nghttp2_submit_shutdown_notice(s->h2);
-        s->shutdown_phase = NOTIFIED;
-        s->farewell_at = s->grpc->calls->now + GRPC_GOODBYE_MS;
+        s->shutdown_phase = SESSION_NOTIFIED;
+        s->shutdown_at = s->grpc->calls->now + GRPC_GOODBYE_MS;
     } else {
         (void)nghttp2_submit_goaway(s->h2, NGHTTP2_FLAG_NONE,
                                     nghttp2_session_get_last_proc_stream_id(s->h2),
                                     NGHTTP2_NO_ERROR, NULL, 0);
-        s->shutdown_phase = TAKES_NO_MORE;
-        s->farewell_at = UINT64_MAX;
+        s->shutdown_phase = SESSION_REFUSING;
+        s->shutdown_at = UINT64_MAX;
     }
     session_wake(s);
 }
@@ -95,8 +95,8 @@ static int on_frame(nghttp2_session *h2, const nghttp2_frame *frame, void *sessi
             rpc_set_ready(r, true);
         }
     } else if (type == NGHTTP2_PING && frame->hd.flags & NGHTTP2_FLAG_ACK &&
-               s->shutdown_phase == NOTIFIED) {
-        session_advance(s);
+               s->shutdown_phase == SESSION_NOTIFIED) {
+        session_advance_shutdown(s);
     }
     return 0;
 }
@@ -109,7 +109,7 @@ static int on_frame_sent(nghttp2_session *h2, const nghttp2_frame *frame, void *
     const struct session *s = session;
     int32_t id = frame->hd.stream_id;
 
-    if (frame->hd.type == NGHTTP2_GOAWAY && s->shutdown_phase == NOTIFIED) {
+    if (frame->hd.type == NGHTTP2_GOAWAY && s->shutdown_phase == SESSION_NOTIFIED) {
         (void)nghttp2_submit_ping(h2, NGHTTP2_FLAG_NONE, last_ping);
     } else if (frame->hd.type == NGHTTP2_HEADERS && frame->hd.flags & NGHTTP2_FLAG_END_STREAM &&
                nghttp2_session_get_stream_remote_close(h2, id) == 0) {
@@ -125,7 +125,7 @@ static int on_stream_closed(nghttp2_session *h2, int32_t id, uint32_t code, void
     (void)code;
     (void)session;
     if (r) {
-        rpc_closed(r);
+        rpc_on_stream_closed(r);
     }
     return 0;
 }
@@ -265,7 +265,7 @@ static void *on_open(void *grpc, struct http_conn *conn)
     *s = (struct session){.grpc = g,
                           .conn = conn,
                           .is_broken = g->is_removed,
-                          .farewell_at = UINT64_MAX,
+                          .shutdown_at = UINT64_MAX,
                           .streams_max = GRPC_STREAMS_MIN};
     TAILQ_INIT(&s->streams);
     TAILQ_INIT(&s->postponed);
@@ -274,7 +274,7 @@ static void *on_open(void *grpc, struct http_conn *conn)
     rd_assert(nghttp2_submit_settings(s->h2, NGHTTP2_FLAG_NONE, settings,
                                       sizeof settings / sizeof *settings) == 0);
     rd_assert(nghttp2_session_set_local_window_size(s->h2, NGHTTP2_FLAG_NONE, 0, GRPC_WINDOW) == 0);
-    session_time(s, true);
+    session_set_timed(s, true);
     return s;
 }
 
@@ -287,7 +287,7 @@ static bool is_idle(const void *session)
 
 void session_release(struct session *s)
 {
-    session_time(s, !is_idle(s));
+    session_set_timed(s, !is_idle(s));
     if (is_idle(s)) {
         LIST_REMOVE(s, link);
         mem_free(s);
@@ -297,7 +297,7 @@ void session_release(struct session *s)
 void session_close_next(struct session *s)
 {
     if (!TAILQ_EMPTY(&s->streams)) {
-        rpc_closed(TAILQ_FIRST(&s->streams));
+        rpc_on_stream_closed(TAILQ_FIRST(&s->streams));
         return;
     }
     dequeue_session(s);
@@ -318,7 +318,7 @@ static void on_closed(void *session)
     dequeue_session(s);
     enqueue_session(s, &s->grpc->closing);
     for (int i = 0; i < CLOSED_AT_ONCE && !TAILQ_EMPTY(&s->streams); i++) {
-        rpc_closed(TAILQ_FIRST(&s->streams));
+        rpc_on_stream_closed(TAILQ_FIRST(&s->streams));
     }
     if (TAILQ_EMPTY(&s->streams)) {
         session_close_next(s);

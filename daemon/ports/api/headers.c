@@ -36,7 +36,7 @@ static uint64_t revision_of(const char *tag, size_t size)
 /* Parses a list of ETags and adds them to `tags`, because several headers of one name form one
  * list. Returns NULL, or advice if there are too many. A weak tag counts only for If-None-Match
  * (RFC 9110, 13.1). Some clients put the * into quotes. */
-static const char *take_tags(const char *list, bool takes_weak, struct admin_etags *tags)
+static const char *parse_etags(const char *list, bool takes_weak, struct admin_etags *tags)
 {
     tags->is_given = true;
     while (*(list += strspn(list, SEPARATORS))) {
@@ -46,13 +46,13 @@ static const char *take_tags(const char *list, bool takes_weak, struct admin_eta
         const size_t size = end ? (size_t)(end + 1 - list) : strcspn(list, SEPARATORS);
         const uint64_t revision = revision_of(list, size);
 
-        if (revision && tags->count == ADMIN_TAGS_MAX) {
+        if (revision && tags->count == ADMIN_ETAGS_MAX) {
             return "list at most 8 revisions";
         }
         if (revision) {
             tags->revisions[tags->count++] = revision;
         }
-        tags->is_any |= (size == 1 && *list == '*') || strncmp(list, "\"*\"", 3) == 0;
+        tags->matches_any |= (size == 1 && *list == '*') || strncmp(list, "\"*\"", 3) == 0;
         list += size;
     }
     return NULL;
@@ -107,20 +107,20 @@ static bool overrides_method(const struct http_field *h, enum http_method method
 
 /* Checks one header of a write, and adds its conditions to `conditional`. Returns NULL, or the
  * advice for the client if the header is refused. */
-static const char *take(struct http_request *r, const struct http_field *h,
+static const char *check_header(struct http_request *r, const struct http_field *h,
                         struct admin_request *conditional)
 {
     const size_t size = http_body(r)->size;
 
     if (is_named(h, "If-Match")) {
-        return conditional ? take_tags(h->value, false, &conditions_of(conditional)->match)
+        return conditional ? parse_etags(h->value, false, &conditions_of(conditional)->match)
                            : CONDITIONS;
     }
     if (!h->value[0]) {
         return NULL;
     }
     if (is_named(h, "If-None-Match") && conditional) {
-        return take_tags(h->value, true, &conditions_of(conditional)->none_match);
+        return parse_etags(h->value, true, &conditions_of(conditional)->none_match);
     }
     if (is_named(h, "If") || (is_named(h, "If-None-Match") && strchr(h->value, '*'))) {
         return CONDITIONS;
@@ -143,7 +143,7 @@ int headers_read(struct http_request *r, struct admin_request *conditional, stru
         return 0;
     }
     while (http_header_next(r, &h)) {
-        const char *advice = take(r, &h, conditional);
+        const char *advice = check_header(r, &h, conditional);
 
         if (advice) {
             return buf_fail(why, -RD_EINVALID, "raftd cannot honour the header '%.30s: %.30s': %s",

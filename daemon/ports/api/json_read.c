@@ -134,7 +134,7 @@ static bool is_name_of(const field *f, const struct token *name)
 
 static bool read_field(struct message_reader *r, const field *f, const struct token *value, char *message)
 {
-    size_t size = transcode_size_of(f);
+    size_t size = transcode_value_size(f);
 
     if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
         memcpy(message + f->quantifier_offset, &f->id, sizeof f->id);
@@ -218,7 +218,7 @@ static int read_next(struct message_reader *r, struct json_scan *s, const Protob
     return code;
 }
 
-int transcode_in(struct cursor text, const ProtobufCMessageDescriptor *type, uint32_t count_max,
+int transcode_from_json(struct cursor text, const ProtobufCMessageDescriptor *type, uint32_t count_max,
                  struct messages *out, struct buf *why)
 {
     struct message_reader r = {.pool = &out->pool, .work.spare = out->pool.spare, .why = why};

@@ -42,7 +42,7 @@ bool scan_has_more(struct json_scan *s)
     return s->text.left > 0;
 }
 
-static bool take_sign(struct json_scan *s, char c)
+static bool take_punctuation(struct json_scan *s, char c)
 {
     return scan_has_more(s) && take(s, c);
 }
@@ -230,7 +230,7 @@ static bool count_value(struct json_scan *s)
 
 static bool begin_value(struct json_scan *s, struct nest *n)
 {
-    bool is_object = take_sign(s, '{');
+    bool is_object = take_punctuation(s, '{');
 
     if (!is_object && !take(s, '[')) {
         return scan_scalar(s);
@@ -245,12 +245,12 @@ static bool begin_value(struct json_scan *s, struct nest *n)
 }
 
 /* Ends the innermost object or array, or begins its next value. Returns false on an error. */
-static bool go_on(struct json_scan *s, struct nest *n)
+static bool continue_container(struct json_scan *s, struct nest *n)
 {
     struct token *open = &s->tokens[n->open];
     bool is_object = open->type == TOKEN_OBJECT;
 
-    if (take_sign(s, is_object ? '}' : ']')) {
+    if (take_punctuation(s, is_object ? '}' : ']')) {
         uint32_t outer = open->span;
 
         open->span = s->count - n->open;
@@ -261,8 +261,8 @@ static bool go_on(struct json_scan *s, struct nest *n)
         !(take(s, ',') ? count_value(s) : fail(s, "a comma or a closing bracket is missing"))) {
         return false;
     }
-    if (is_object && !((take_sign(s, '"') ? scan_string(s) : fail(s, "a name is missing")) &&
-                       (take_sign(s, ':') || fail(s, "a colon is missing")))) {
+    if (is_object && !((take_punctuation(s, '"') ? scan_string(s) : fail(s, "a name is missing")) &&
+                       (take_punctuation(s, ':') || fail(s, "a colon is missing")))) {
         return false;
     }
     return begin_value(s, n);
@@ -275,7 +275,7 @@ int scan_value(struct json_scan *s)
     s->count = 0;
     bool is_valid = begin_value(s, &n);
     while (is_valid && n.depth > 0) {
-        is_valid = go_on(s, &n);
+        is_valid = continue_container(s, &n);
     }
     if (is_valid) {
         return 0;

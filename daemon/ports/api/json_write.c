@@ -16,7 +16,7 @@ enum {
 
 typedef ProtobufCFieldDescriptor field;
 
-size_t transcode_size_of(const field *f)
+size_t transcode_value_size(const field *f)
 {
     static const uint8_t sizes[] = {[PROTOBUF_C_TYPE_INT64] = sizeof(int64_t),
                                     [PROTOBUF_C_TYPE_UINT64] = sizeof(uint64_t),
@@ -101,7 +101,7 @@ static void write_value(struct transcoder *t, const field *f, const void *from, 
     case PROTOBUF_C_TYPE_MESSAGE:
         rd_assert(t->depth < TRANSCODE_LEVELS);
         t->stack[t->depth++] = (struct transcoder_place){.message = *(void *const *)from};
-        t->sign = 0;
+        t->punctuation = 0;
         put(out, '{');
         break;
     default:
@@ -130,7 +130,7 @@ static size_t count_of(const field *f, const char *message)
     if (f->type == PROTOBUF_C_TYPE_BYTES) {
         return ((const ProtobufCBinaryData *)value)->len > 0;
     }
-    if (transcode_size_of(f) == sizeof(int)) {
+    if (transcode_value_size(f) == sizeof(int)) {
         return *(const int *)value != 0;
     }
     memcpy(&word, value, sizeof word);
@@ -161,22 +161,22 @@ static void write_next(struct transcoder *t, struct buf *out)
     struct transcoder_place *at = &t->stack[t->depth - 1];
 
     buf_reserve(out, STEP_MAX);
-    if (t->sign == '{') {
+    if (t->punctuation == '{') {
         put(out, '{');
-        t->sign = 0;
+        t->punctuation = 0;
     }
     const field *f = find_next(at, out);
     if (!f) {
         put(out, '}');
         t->depth--;
-        t->sign = ',';
+        t->punctuation = ',';
         return;
     }
     const void *value = (const char *)at->message + f->offset;
-    if (t->sign) {
-        put(out, t->sign);
+    if (t->punctuation) {
+        put(out, t->punctuation);
     }
-    t->sign = ',';
+    t->punctuation = ',';
     if (at->item == 0) {
         put_quoted(out, f->name);
         put(out, ':');
@@ -187,7 +187,7 @@ static void write_next(struct transcoder *t, struct buf *out)
         if (at->item == 0) {
             put(out, '[');
         }
-        value = *(char *const *)value + at->item++ * transcode_size_of(f);
+        value = *(char *const *)value + at->item++ * transcode_value_size(f);
     }
     write_value(t, f, value, out);
 }
@@ -196,7 +196,7 @@ void transcoder_begin(struct transcoder *t, const ProtobufCMessage *message)
 {
     t->stack[0] = (struct transcoder_place){.message = message};
     t->depth = 1;
-    t->sign = '{';
+    t->punctuation = '{';
     t->bytes = cursor_over(NULL, 0);
     t->only_counts = false;
     t->left_out = 0;

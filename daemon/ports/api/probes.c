@@ -51,7 +51,7 @@ static void put_metrics(struct exchange *x, const struct user *user)
     p->put_metrics(p->server, !user || !user->prefix[0], x->body);
 }
 
-const struct health_path *probe_find(const struct http_request *r)
+const struct health_path *health_path_find(const struct http_request *r)
 {
     static const struct health_path probes[] = {{"/health", true, put_health},
                                           {"/version", true, put_version},

@@ -112,7 +112,7 @@ int v1_query_refuse(struct v1_query *out, int code, const char *format, ...)
     return code;
 }
 
-int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out)
+int v1_query_set_parameter(enum v1_parameter parameter, struct buf *text, struct v1_query *out)
 {
     const struct parameter *p = &parameters[parameter];
     void *field = (char *)out + p->field;
@@ -173,7 +173,7 @@ static int take_named(const char *name, struct buf *value, unsigned allowed, uns
                                    parameters[rivals[i][0]].name, parameters[rivals[i][1]].name);
         }
     }
-    return v1_query_take(p, value, out);
+    return v1_query_set_parameter(p, value, out);
 }
 
 int v1_query_read(const char *query, unsigned allowed, struct v1_query *out)
@@ -241,7 +241,7 @@ static bool adds_nothing(const char *at, const char *name, const char *query)
     return is_same;
 }
 
-const char *v1_query_named_in(const char *body, const char *query, unsigned allowed)
+const char *v1_query_find_in_body(const char *body, const char *query, unsigned allowed)
 {
     for (enum v1_parameter p = 0; p < V1_PARAMETERS; p++) {
         const char *name = parameters[p].name;

@@ -38,13 +38,13 @@ enum v1_parameter {
 };
 
 struct http_parameter v1_query_describe(enum v1_parameter parameter);
-int v1_query_take(enum v1_parameter parameter, struct buf *text, struct v1_query *out);
+int v1_query_set_parameter(enum v1_parameter parameter, struct buf *text, struct v1_query *out);
 /* Parses a query string into `out`. `allowed` has a bit for each parameter that the path takes. Any
  * other parameter is refused, because it may be a misspelt condition. */
 int v1_query_read(const char *query, unsigned allowed, struct v1_query *out);
 /* Returns the name of an allowed parameter that appears in `body` as a form field or JSON member,
  * with a value that is neither null nor the same as in the query. Returns NULL if there is none. */
-const char *v1_query_named_in(const char *body, const char *query, unsigned allowed);
+const char *v1_query_find_in_body(const char *body, const char *query, unsigned allowed);
 int v1_query_refuse(struct v1_query *out, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

@@ -298,7 +298,7 @@ static int read_text(struct exchange *x, enum v1_parameter parameter, const char
                      struct v1_query *out)
 {
     http_unescape(text, x->body);
-    int code = v1_query_take(parameter, x->body, out);
+    int code = v1_query_set_parameter(parameter, x->body, out);
     x->body->size = 0;
     return code;
 }
@@ -320,7 +320,7 @@ static int read_value(struct http_request *r, struct v1_query *out)
 static int refuse_parameters_in_body(const struct v1_route *route, struct http_request *r,
                                      struct v1_query *out)
 {
-    const char *name = v1_query_named_in(buf_str(http_body(r)), http_query(r), route->parameters);
+    const char *name = v1_query_find_in_body(buf_str(http_body(r)), http_query(r), route->parameters);
 
     return name ? v1_query_refuse(out, -RD_EINVALID,
                                   "DELETE reads no body: put %s after a ? in the path", name)

@@ -119,7 +119,7 @@ static void begin(struct dns *d, struct dns_query *q)
     struct dns_query *kept = mem_dup(q, sizeof *q);
     LIST_INSERT_HEAD(&d->waiting, kept, link);
     d->waiting_count++;
-    d->config.ask(d->config.server, kept);
+    d->config.on_query(d->config.server, kept);
 }
 
 static void read_queries(struct dns *d, int fd)

@@ -21,7 +21,7 @@ struct dns_config {
     bool shows_locks;
     void *server;
     /* Called by dns_turn() for each query. It must call dns_answer() once, now or later. */
-    void (*ask)(void *server, struct dns_query *query);
+    void (*on_query)(void *server, struct dns_query *query);
 };
 
 /* Opens the [dns] port, or no socket if listen_count is 0. Returns 0, or -RD_ENO_ADDRESS or

@@ -31,7 +31,7 @@ static struct zone_answer answer_begin(struct dns_request *request)
 
 /* Marks the answer as truncated. Without that flag, an answer that lacks its record would say that
  * none exists. */
-static void cut(struct zone_answer *a)
+static void set_truncated(struct zone_answer *a)
 {
     dns_codec_add_flags(a->request, DNS_TRUNCATED);
     a->is_cut = true;
@@ -42,7 +42,7 @@ static void add(struct zone_answer *a, ns_sect section, const char *name, int ty
     if (dns_codec_add_record(a->request, section, name, type, &a->data)) {
         a->records++;
     } else if (section == ns_s_an) {
-        cut(a);
+        set_truncated(a);
     }
     buf_done(&a->data);
 }
@@ -100,7 +100,7 @@ static void add_srv(struct zone_answer *a, const char *name, const struct dns_ho
 static void add_txt(struct zone_answer *a, struct cursor text)
 {
     if (text.left > DNS_PACKET_MAX) {
-        cut(a);
+        set_truncated(a);
         return;
     }
     struct buf shown = BUF_INIT;

@@ -86,7 +86,7 @@ static void put_head(struct http_request *r, int status, const char *type, size_
 
     c->is_last = !r->message.keeps_alive || r->http->is_draining;
     http_conn_reserve(c, HEAD_MAX + r->headers.size + more);
-    put_text(c, r->message.is_old ? "HTTP/1.0 " : "HTTP/1.1 ");
+    put_text(c, r->message.is_http_1_0 ? "HTTP/1.0 " : "HTTP/1.1 ");
     put_number(c, (uint64_t)status);
     put_text(c, " ");
     put_text(c, http_reason(status));
@@ -98,7 +98,7 @@ static void put_head(struct http_request *r, int status, const char *type, size_
         put_text(c, "\r\n");
     }
     put_text(c, date_line(r->http));
-    if (c->is_last || r->message.is_old) {
+    if (c->is_last || r->message.is_http_1_0) {
         put_text(c, c->is_last ? "Connection: close\r\n" : "Connection: keep-alive\r\n");
     }
 }
@@ -106,7 +106,7 @@ static void put_head(struct http_request *r, int status, const char *type, size_
 static void finish(struct http_request *r)
 {
     if (r->conn) {
-        http_conn_enter(r->conn, CONN_TAKES);
+        http_conn_set_phase(r->conn, CONN_SENDS_ANSWER);
         http_conn_wake(r->conn);
     }
     request_free(r);
@@ -156,14 +156,14 @@ void http_reply_begin(struct http_request *r, const char *type, size_t size)
     if (r->conn) {
         put_head(r, 200, type, 0);
         put_length(r->conn, size);
-        http_conn_enter(r->conn, CONN_STREAMS);
+        http_conn_set_phase(r->conn, CONN_STREAMS);
     }
 }
 
-void http_watch_end(struct http_request *r)
+void http_cancel_at_eof(struct http_request *r)
 {
     if (r->conn) {
-        r->conn->ends_with_it = true;
+        r->conn->cancels_at_eof = true;
         http_conn_wake(r->conn);
     }
 }
@@ -197,15 +197,15 @@ void http_stream_begin(struct http_request *r, const char *type)
     if (!c) {
         return;
     }
-    if (r->message.is_old) {
+    if (r->message.is_http_1_0) {
         r->message.keeps_alive = false;
         set_reset_at_close(c, true);
     }
     put_head(r, 200, type, 0);
     put_text(c, "X-Accel-Buffering: no\r\n"); /* otherwise nginx buffers the stream */
-    put_text(c, r->message.is_old ? "\r\n" : "Transfer-Encoding: chunked\r\n\r\n");
-    r->is_chunked = !r->message.is_old && http_wants_body(r);
-    http_conn_enter(c, CONN_STREAMS);
+    put_text(c, r->message.is_http_1_0 ? "\r\n" : "Transfer-Encoding: chunked\r\n\r\n");
+    r->is_chunked = !r->message.is_http_1_0 && http_wants_body(r);
+    http_conn_set_phase(c, CONN_STREAMS);
 }
 
 void http_stream_announce(struct http_request *r, size_t size)
@@ -255,10 +255,10 @@ void http_stream_end(struct http_request *r)
     finish(r);
 }
 
-void http_buffer_little(struct http_request *r)
+void http_shrink_send_buffer(struct http_request *r)
 {
     if (r->conn) {
-        http_conn_buffer_little(r->conn);
+        http_conn_shrink_send_buffer(r->conn);
     }
 }
 

@@ -11,7 +11,7 @@
 
 enum { SPARE_BYTES = 1 << 20, LITTLE_SEND_BUFFER = 16 << 10 };
 
-void http_conn_time(struct http_conn *c, bool is_timed)
+void http_conn_set_timed(struct http_conn *c, bool is_timed)
 {
     if (is_timed && !c->is_timed) {
         TAILQ_INSERT_TAIL(&c->http->timed, c, timed);
@@ -23,7 +23,7 @@ void http_conn_time(struct http_conn *c, bool is_timed)
 
 void http_conn_wake(struct http_conn *c)
 {
-    http_conn_time(c, true);
+    http_conn_set_timed(c, true);
     if (!c->is_ready) {
         c->is_ready = true;
         c->http->ready_count++;
@@ -31,7 +31,7 @@ void http_conn_wake(struct http_conn *c)
     }
 }
 
-void http_conn_rest(struct http_conn *c)
+void http_conn_clear_ready(struct http_conn *c)
 {
     if (c->is_ready) {
         c->is_ready = false;
@@ -40,23 +40,23 @@ void http_conn_rest(struct http_conn *c)
     }
 }
 
-void http_conn_enter(struct http_conn *c, enum conn_phase phase)
+void http_conn_set_phase(struct http_conn *c, enum conn_phase phase)
 {
     c->phase = phase;
-    c->timeout_ms = phase == CONN_ASKS ? c->http->config.idle_ms : HTTP_STALL_MS;
+    c->timeout_ms = phase == CONN_READS_REQUEST ? c->http->config.idle_ms : HTTP_STALL_MS;
     c->since = 0;
-    http_conn_time(c, true);
-    http_conn_place(c, true);
-    if (phase != CONN_WAITS && phase != CONN_STREAMS) {
+    http_conn_set_timed(c, true);
+    http_conn_update_eviction(c, true);
+    if (phase != CONN_AWAITS_ANSWER && phase != CONN_STREAMS) {
         c->http->received -= c->received;
         c->received = 0;
-        c->ends_with_it = false;
+        c->cancels_at_eof = false;
     }
 }
 
 /* ---- Buffers: a connection has them only while they have bytes ---- */
 
-void http_borrow(struct http_server *h, struct buf *b)
+void http_borrow_buffer(struct http_server *h, struct buf *b)
 {
     if (!b->data && h->spare_bufs_count > 0) {
         *b = h->spare_bufs[--h->spare_bufs_count];
@@ -64,7 +64,7 @@ void http_borrow(struct http_server *h, struct buf *b)
     }
 }
 
-void http_give_back(struct http_server *h, struct buf *b)
+void http_return_buffer(struct http_server *h, struct buf *b)
 {
     if (!b->data) {
         return;
@@ -79,7 +79,7 @@ void http_give_back(struct http_server *h, struct buf *b)
     *b = (struct buf)BUF_INIT;
 }
 
-bool http_server_is_crowded(const struct http_server *h)
+bool http_server_output_is_full(const struct http_server *h)
 {
     return h->unsent > HTTP_MEMORY_MAX;
 }
@@ -92,8 +92,8 @@ size_t http_conn_unsent(const struct http_conn *c)
 void http_conn_reserve(struct http_conn *c, size_t size)
 {
     if (c->out.size == 0) {
-        http_borrow(c->http, &c->out);
-        c->since = c->phase == CONN_ASKS ? c->since : 0;
+        http_borrow_buffer(c->http, &c->out);
+        c->since = c->phase == CONN_READS_REQUEST ? c->since : 0;
     }
     buf_reserve(&c->out, size);
     http_conn_wake(c);
@@ -105,7 +105,7 @@ void http_conn_put(struct http_conn *c, const void *data, size_t size)
     c->http->unsent += size;
 }
 
-void http_conn_buffer_little(struct http_conn *c)
+void http_conn_shrink_send_buffer(struct http_conn *c)
 {
     (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &(int){LITTLE_SEND_BUFFER}, sizeof(int));
 }
@@ -137,7 +137,7 @@ static void end_session(struct http_conn *c)
 void http_conn_dismiss(struct http_conn *c)
 {
     end_session(c);
-    http_conn_enter(c, CONN_DISCARDS);
+    http_conn_set_phase(c, CONN_DISCARDS);
     c->is_last = true;
 }
 
@@ -145,7 +145,7 @@ static void end_request(struct http_conn *c)
 {
     struct http_request *r = c->request;
 
-    if (r && (c->phase == CONN_WAITS || c->phase == CONN_STREAMS)) {
+    if (r && (c->phase == CONN_AWAITS_ANSWER || c->phase == CONN_STREAMS)) {
         http_set_backlog(r, 0);
         r->conn = NULL;
         c->request = NULL;
@@ -164,9 +164,9 @@ void http_conn_close(struct http_conn *c)
     }
     end_request(c);
     end_session(c);
-    http_conn_rest(c);
-    http_conn_time(c, false);
-    http_conn_place(c, false);
+    http_conn_clear_ready(c);
+    http_conn_set_timed(c, false);
+    http_conn_update_eviction(c, false);
     h->admitted -= !c->is_overflow;
     TAILQ_REMOVE(&h->conns, c, link);
     h->conns_count--;
@@ -175,12 +175,12 @@ void http_conn_close(struct http_conn *c)
     (void)event_del(&c->readable);
     (void)event_del(&c->writable);
     if (c->tunnel) {
-        tunnel_let_go(c->tunnel);
+        tunnel_release(c->tunnel);
     } else {
         (void)close(c->fd);
     }
     buf_done(&c->in);
-    http_give_back(h, &c->out);
+    http_return_buffer(h, &c->out);
     mem_free(c->memory);
     mem_free(c);
 }

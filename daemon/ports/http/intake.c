@@ -30,7 +30,7 @@ static const struct http_refusal refusals[] = {
     [HTTP_LONG_HEAD] =
         {400, -RD_EINVALID,
          "the path and the headers are above the limit of 8 KiB, or 15 KiB on the [api] port"},
-    [HTTP_TOO_GREEDY] = {400, -RD_EINVALID,
+    [HTTP_BAD_FRAMING] = {400, -RD_EINVALID,
                          "the request has more than 128 lines of headers, or broken chunks"},
     [HTTP_TOO_LARGE] = {413, -RD_ETOO_LARGE,
                         "the value is above the limit of 1 MiB, or has too many small chunks"},
@@ -51,7 +51,7 @@ void intake_refuse(struct http_conn *c, enum http_problem problem)
     struct buf json = BUF_INIT, text = BUF_INIT;
 
     c->http->refused += problem >= HTTP_LONG_HEAD && problem <= HTTP_NO_ROOM;
-    if (c->phase != CONN_WAITS && (c->phase != CONN_ASKS || !c->request)) {
+    if (c->phase != CONN_AWAITS_ANSWER && (c->phase != CONN_READS_REQUEST || !c->request)) {
         return;
     }
     int status = c->http->config.put_refusal(&refusals[problem], c->begin, &json);
@@ -67,12 +67,12 @@ void intake_refuse(struct http_conn *c, enum http_problem problem)
 
 /* Refuses the request that is being read, and lets the connection end. The rest of a large body is
  * read and dropped, because most clients read the answer only when they have sent everything. */
-static void give_up(struct http_conn *c, enum http_problem problem)
+static void refuse_request(struct http_conn *c, enum http_problem problem)
 {
     intake_refuse(c, problem);
     request_free(c->request);
     c->is_last = problem != HTTP_TOO_LARGE && problem != HTTP_TOO_MANY;
-    http_conn_enter(c, c->is_last ? CONN_TAKES : CONN_DISCARDS);
+    http_conn_set_phase(c, c->is_last ? CONN_SENDS_ANSWER : CONN_DISCARDS);
 }
 
 /* ---- Log lines ---- */
@@ -110,7 +110,7 @@ static void refuse_protocol(struct http_conn *c, bool is_tls)
                                          : "give etcdctl the [api] port, or use HTTP/1.1"),
                     LOG_U64("suppressed", suppressed));
     }
-    give_up(c, HTTP_MALFORMED);
+    refuse_request(c, HTTP_MALFORMED);
 }
 
 /* ---- Requests ---- */
@@ -129,8 +129,8 @@ static void begin_session(struct http_conn *c)
     const struct http_server_config *config = &c->http->config;
     struct http_conn *instead_of;
 
-    if (!places_find_for_session(c, &instead_of)) {
-        give_up(c, HTTP_NO_ROOM);
+    if (!admission_admit_session(c, &instead_of)) {
+        refuse_request(c, HTTP_NO_ROOM);
         return;
     }
     if (instead_of) {
@@ -139,7 +139,7 @@ static void begin_session(struct http_conn *c)
     }
     request_free(c->request);
     keep_send_queue_short(c);
-    http_conn_enter(c, CONN_HTTP2);
+    http_conn_set_phase(c, CONN_HTTP2);
     c->session = config->http2->open(config->http2_user, c);
 }
 
@@ -168,16 +168,16 @@ static enum http_method method_of(const char *name)
     return method;
 }
 
-static void hand_over(struct http_conn *c)
+static void deliver_request(struct http_conn *c)
 {
     struct http_server *h = c->http;
     struct http_request *r = c->request;
 
     h->requests++;
     c->is_used = true;
-    (void)http_admits(c, false);
+    (void)http_try_admit(c, false);
     r->method = method_of(r->message.method);
-    http_conn_enter(c, CONN_WAITS);
+    http_conn_set_phase(c, CONN_AWAITS_ANSWER);
     r->owner = h->config.on_request(h->config.user, r);
 }
 
@@ -201,7 +201,7 @@ void intake_read(struct http_conn *c, struct cursor *in)
     if (!c->request) {
         c->request = request_new(c);
         if (c->is_used) {
-            http_conn_enter(c, CONN_ASKS); /* restarts the timeout */
+            http_conn_set_phase(c, CONN_READS_REQUEST); /* restarts the timeout */
         }
         c->timeout_ms = HTTP_REQUEST_MS;
     }
@@ -215,17 +215,17 @@ void intake_read(struct http_conn *c, struct cursor *in)
     if (m->size == 0 && !c->is_used) {
         choose_protocol(c, in);
     }
-    if (c->phase != CONN_ASKS) {
+    if (c->phase != CONN_READS_REQUEST) {
         return;
     }
     enum http_problem problem = read_message(c, in);
     if (problem) {
-        give_up(c, problem);
+        refuse_request(c, problem);
     } else if (m->part == PART_DONE && c->checks_host &&
                !host_names_accept(c->http->config.host_names, message_header(m, "Host"))) {
-        give_up(c, HTTP_FOREIGN_HOST);
+        refuse_request(c, HTTP_FOREIGN_HOST);
     } else if (m->part == PART_DONE) {
-        hand_over(c);
+        deliver_request(c);
     } else if (m->expects_continue) {
         m->expects_continue = false;
         http_conn_reserve(c, strlen(CONTINUE));

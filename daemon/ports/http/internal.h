@@ -28,9 +28,9 @@ enum {
 };
 
 enum conn_phase {
-    CONN_ASKS,     /* the client sends a request, which has to be complete in time */
-    CONN_WAITS,    /* the request is complete, and not answered yet */
-    CONN_TAKES,    /* the client receives an answer, and has to read all of it in time */
+    CONN_READS_REQUEST,     /* the client sends a request, which has to be complete in time */
+    CONN_AWAITS_ANSWER,    /* the request is complete, and not answered yet */
+    CONN_SENDS_ANSWER,    /* the client receives an answer, and has to read all of it in time */
     CONN_STREAMS,  /* the client receives a stream, and has to keep reading */
     CONN_HTTP2,    /* like CONN_STREAMS, and the session gets what the client sends */
     CONN_DISCARDS, /* the client receives its last bytes. Its input is dropped until it closes */
@@ -40,8 +40,8 @@ struct http_conn {
     TAILQ_ENTRY(http_conn) link;
     TAILQ_ENTRY(http_conn) ready; /* in http->ready, while is_ready */
     TAILQ_ENTRY(http_conn) timed; /* in http->timed, while is_timed */
-    TAILQ_ENTRY(http_conn) placed;
-    struct http_eviction_queue *place; /* its eviction queue; NULL if it cannot be evicted */
+    TAILQ_ENTRY(http_conn) eviction_link;
+    struct http_eviction_queue *eviction_queue; /* its eviction queue; NULL if it cannot be evicted */
     struct http_server *http;
     int fd;
     struct event readable, writable;
@@ -60,11 +60,11 @@ struct http_conn {
     char begin[16];       /* the first bytes of the current request */
     bool is_ready, is_timed, is_reading, is_writing, is_overflow;
     bool checks_host;  /* the Host header is checked against config.host_names */
-    bool is_denied;    /* http_server_take() has not allowed the client */
+    bool is_denied;    /* http_server_accept() has not allowed the client */
     bool is_full;      /* the socket accepts no more bytes now */
     bool is_used;      /* the client has sent a request, so the protocol is chosen */
-    bool has_ended;    /* the client sends no more */
-    bool ends_with_it; /* the request is abandoned when the client sends no more */
+    bool input_ended;    /* the client sends no more */
+    bool cancels_at_eof; /* the request is abandoned when the client sends no more */
     bool is_last;      /* the connection ends when `out` is sent */
     bool is_paused, session_has_more;
 };
@@ -98,7 +98,7 @@ struct http_server {
     struct http_conns conns; /* oldest first */
     struct http_conns ready; /* connections that the next flush handles */
     struct http_conns timed; /* connections that the next sweep checks */
-    struct http_eviction_queue spare, overflow,
+    struct http_eviction_queue evictable, overflow,
         overflow_sessions; /* the first two lists speak HTTP/1.1, or nothing yet */
     uint32_t conns_count, ready_count;
     uint32_t admitted; /* connections, without the overflow connections */
@@ -116,40 +116,40 @@ struct http_server {
     char date[48]; /* the Date header for `date_at` */
     struct log_limit secrets_limit, protocols_limit;
     uint64_t requests, refused, cut_off;
-    uint8_t piece[HTTP_READ_MAX]; /* the read buffer for all connections */
+    uint8_t read_buffer[HTTP_READ_MAX]; /* the read buffer for all connections */
 };
 
 /* places.c: moves the connection to the end of the eviction queue that fits its phase, if there is
  * one. Without `stays`, it only leaves its queue. */
-void http_conn_place(struct http_conn *c, bool stays);
+void http_conn_update_eviction(struct http_conn *c, bool stays);
 /* Returns a connection that has to be closed because there are too many, or NULL. */
-struct http_conn *places_surplus(const struct http_server *h);
+struct http_conn *admission_find_surplus(const struct http_server *h);
 /* Returns true if there is room for a connection that begins HTTP/2. `*instead_of` is then an idle
  * connection that has to be closed for it, or NULL. */
-bool places_find_for_session(struct http_conn *c, struct http_conn **instead_of);
+bool admission_admit_session(struct http_conn *c, struct http_conn **instead_of);
 
 /* conn.c: adds the connection to the list that the next sweep checks for timeouts, or removes
  * it. */
-void http_conn_time(struct http_conn *c, bool is_timed);
+void http_conn_set_timed(struct http_conn *c, bool is_timed);
 /* Sends as much as the socket accepts now, and then closes and frees the connection. */
 void http_conn_close(struct http_conn *c);
-void http_conn_enter(struct http_conn *c, enum conn_phase phase);
+void http_conn_set_phase(struct http_conn *c, enum conn_phase phase);
 /* Puts the connection on the list that the next flush handles. */
 void http_conn_wake(struct http_conn *c);
 /* Takes the connection off the list that the next flush handles. */
-void http_conn_rest(struct http_conn *c);
+void http_conn_clear_ready(struct http_conn *c);
 /* Ends the connection's HTTP/2 session, and lets the connection close when its output is sent. */
 void http_conn_dismiss(struct http_conn *c);
 /* Gives `b` the memory of a cached buffer, if `b` has none and one is available. */
-void http_borrow(struct http_server *h, struct buf *b);
-void http_give_back(struct http_server *h, struct buf *b);
+void http_borrow_buffer(struct http_server *h, struct buf *b);
+void http_return_buffer(struct http_server *h, struct buf *b);
 size_t http_conn_unsent(const struct http_conn *c);
 /* Sends some of the unsent output, and returns the number of bytes, or -errno. */
 ssize_t http_conn_send(struct http_conn *c);
 void http_conn_put(struct http_conn *c, const void *data, size_t size);
 /* Reserves `size` bytes of output and schedules a flush. Call it before http_conn_put(). */
 void http_conn_reserve(struct http_conn *c, size_t size);
-void http_conn_buffer_little(struct http_conn *c);
+void http_conn_shrink_send_buffer(struct http_conn *c);
 
 /* intake.c */
 /* Parses a request, or a part of one, from `in`, and passes a complete one to the server's user. It

@@ -195,16 +195,16 @@ static void split_target(struct http_message *m)
     m->keeps_alive = !host;
     m->has_fragment = *end == '#';
     *end = 0;
-    char *mark = path + strcspn(path, "?");
+    char *question_mark = path + strcspn(path, "?");
     m->path = (uint32_t)(path - target);
-    m->query = (uint32_t)(mark - target) + (*mark == '?');
-    *mark = 0;
+    m->query = (uint32_t)(question_mark - target) + (*question_mark == '?');
+    *question_mark = 0;
 }
 
 static enum http_problem check_head(struct http_message *m)
 {
     bool may_be_chunked =
-        m->part == PART_CHUNK && !m->is_old && !message_header(m, "Content-Length");
+        m->part == PART_CHUNK && !m->is_http_1_0 && !message_header(m, "Content-Length");
     const char *value = NULL;
 
     for (const char *name = NULL; (name = message_next_field(m, name, &value)) != NULL;) {
@@ -213,7 +213,7 @@ static enum http_problem check_head(struct http_message *m)
                 return HTTP_AMBIGUOUS;
             }
             may_be_chunked = false;
-        } else if (is_named(name, "Expect") && !m->is_old && m->part != PART_DONE) {
+        } else if (is_named(name, "Expect") && !m->is_http_1_0 && m->part != PART_DONE) {
             if (strcasecmp(value, "100-continue") != 0) {
                 return HTTP_UNKNOWN_EXPECT;
             }
@@ -280,7 +280,7 @@ static enum http_problem read_first_line(struct http_message *m, const char *lin
         return HTTP_UNKNOWN_METHOD;
     }
     m->method = http_method_str(p->method);
-    m->is_old = p->http_minor == 0;
+    m->is_http_1_0 = p->http_minor == 0;
     line += strlen(m->method);
     memcpy(m->head.data, line + strspn(line, " "), m->fields - 1);
     split_target(m);
@@ -365,7 +365,7 @@ static enum http_problem read_line(struct http_message *m, struct cursor *in, si
     bool is_field = m->part == PART_HEAD || m->part == PART_TRAILERS;
 
     if (size + (is_field ? m->line_bytes : 0) > size_max) {
-        return m->part == PART_HEAD ? HTTP_LONG_HEAD : HTTP_TOO_GREEDY;
+        return m->part == PART_HEAD ? HTTP_LONG_HEAD : HTTP_BAD_FRAMING;
     }
     if (!end) {
         return HTTP_FINE;
@@ -373,13 +373,13 @@ static enum http_problem read_line(struct http_message *m, struct cursor *in, si
     const char *line = (const char *)cursor_bytes(in, size);
     m->line_bytes += is_field ? (uint32_t)size : 0;
     if (is_field && ++m->lines > HTTP_LINES_MAX + 2) { /* with the first line and the empty one */
-        return HTTP_TOO_GREEDY;
+        return HTTP_BAD_FRAMING;
     }
     size -= size > 1 && line[size - 2] == '\r' ? 2 : 1;
     if (m->part == PART_HEAD) {
         return read_head_line(m, line, size);
     }
-    return read_chunk_line(m, line, size) ? HTTP_FINE : HTTP_TOO_GREEDY;
+    return read_chunk_line(m, line, size) ? HTTP_FINE : HTTP_BAD_FRAMING;
 }
 
 /* ---- The request ---- */

@@ -15,7 +15,7 @@ enum http_problem {
     HTTP_NO_BODY,
     HTTP_FOREIGN_HOST,
     HTTP_LONG_HEAD, /* from here on, a limit was reached */
-    HTTP_TOO_GREEDY,
+    HTTP_BAD_FRAMING,
     HTTP_TOO_LARGE,
     HTTP_TOO_MANY,
     HTTP_TOO_FAR_AHEAD,
@@ -34,7 +34,7 @@ struct http_message {
     size_t size;                  /* bytes that were read so far */
     uint64_t left;                /* bytes of the body or the chunk that come next */
     enum { PART_HEAD, PART_BODY, PART_CHUNK, PART_CHUNK_END, PART_TRAILERS, PART_DONE } part;
-    bool is_old; /* HTTP/1.0 */
+    bool is_http_1_0; /* HTTP/1.0 */
     bool keeps_alive, has_fragment, expects_continue;
 };
 

@@ -5,43 +5,43 @@
  * connects again at once, and if it is refused then, it waits ever longer. */
 enum { SWAP_MS = 1000, SWAP_SOON_MS = 10 };
 
-void http_conn_place(struct http_conn *c, bool stays)
+void http_conn_update_eviction(struct http_conn *c, bool stays)
 {
     struct http_server *h = c->http;
 
-    if (c->place) {
-        TAILQ_REMOVE(&c->place->conns, c, placed);
-        c->place->count--;
+    if (c->eviction_queue) {
+        TAILQ_REMOVE(&c->eviction_queue->conns, c, eviction_link);
+        c->eviction_queue->count--;
     }
-    if (!stays || c->phase == CONN_WAITS || c->phase == CONN_STREAMS) {
-        c->place = NULL;
+    if (!stays || c->phase == CONN_AWAITS_ANSWER || c->phase == CONN_STREAMS) {
+        c->eviction_queue = NULL;
     } else if (c->phase == CONN_HTTP2) {
-        c->place = c->is_overflow ? &h->overflow_sessions : NULL;
+        c->eviction_queue = c->is_overflow ? &h->overflow_sessions : NULL;
     } else {
-        c->place = c->is_overflow ? &h->overflow : &h->spare;
+        c->eviction_queue = c->is_overflow ? &h->overflow : &h->evictable;
     }
-    if (c->place) {
-        TAILQ_INSERT_TAIL(&c->place->conns, c, placed);
-        c->place->count++;
+    if (c->eviction_queue) {
+        TAILQ_INSERT_TAIL(&c->eviction_queue->conns, c, eviction_link);
+        c->eviction_queue->count++;
     }
 }
 
-bool http_admits(struct http_conn *c, bool in_any_case)
+bool http_try_admit(struct http_conn *c, bool in_any_case)
 {
     struct http_server *h = c->http;
 
-    if (c->is_overflow && (in_any_case || h->admitted < h->config.connections_max + h->spare.count)) {
+    if (c->is_overflow && (in_any_case || h->admitted < h->config.connections_max + h->evictable.count)) {
         c->is_overflow = false;
         h->admitted++;
-        http_conn_place(c, true);
+        http_conn_update_eviction(c, true);
     }
     return !c->is_overflow;
 }
 
-struct http_conn *places_surplus(const struct http_server *h)
+struct http_conn *admission_find_surplus(const struct http_server *h)
 {
-    if (h->admitted > h->config.connections_max && h->spare.count > 0) {
-        return TAILQ_FIRST(&h->spare.conns);
+    if (h->admitted > h->config.connections_max && h->evictable.count > 0) {
+        return TAILQ_FIRST(&h->evictable.conns);
     }
     bool is_over = h->conns_count > h->config.connections_max + h->config.overflow_max;
     return is_over ? TAILQ_FIRST(&h->overflow.conns) : NULL;
@@ -50,20 +50,20 @@ struct http_conn *places_surplus(const struct http_server *h)
 /* Returns true if there is room for a connection that begins HTTP/2, perhaps by evicting the idle
  * session `*instead_of`. A quarter of the overflow connections is reserved for HTTP/1.1, and for
  * connections that have sent nothing yet. */
-bool places_find_for_session(struct http_conn *c, struct http_conn **instead_of)
+bool admission_admit_session(struct http_conn *c, struct http_conn **instead_of)
 {
     struct http_server *h = c->http;
     const uint32_t sessions_max = h->config.connections_max + h->config.overflow_max / 4 * 3;
 
     *instead_of = NULL;
-    if (http_admits(c, false) || h->conns_count - h->overflow.count < sessions_max) {
+    if (http_try_admit(c, false) || h->conns_count - h->overflow.count < sessions_max) {
         return true;
     }
     if (h->now < h->swapped_at + (h->expects_clients ? SWAP_SOON_MS : SWAP_MS)) {
         return false;
     }
     h->swapped_at = h->now;
-    TAILQ_FOREACH (*instead_of, &h->overflow_sessions.conns, placed) {
+    TAILQ_FOREACH (*instead_of, &h->overflow_sessions.conns, eviction_link) {
         if (h->config.http2->is_idle((*instead_of)->session)) {
             return true;
         }

@@ -79,7 +79,7 @@ bool http_is_gone(const struct http_request *r)
 
 bool http_has_ended(const struct http_request *r)
 {
-    return !r->conn || r->conn->has_ended;
+    return !r->conn || r->conn->input_ended;
 }
 
 bool http_is_local(const struct http_request *r)

@@ -35,7 +35,7 @@ static bool accepted(void *http, int fd, const struct sockaddr *from)
     return true;
 }
 
-void http_server_take(struct http_server *h, int fd, bool is_allowed)
+void http_server_accept(struct http_server *h, int fd, bool is_allowed)
 {
     traffic_open(h, fd, true)->is_denied = !is_allowed;
 }
@@ -106,25 +106,25 @@ static void turn_away(struct http_conn *c, enum http_problem why)
     http_conn_close(c);
 }
 
-static bool is_in_the_way(struct http_conn *c)
+static bool hogs_memory(struct http_conn *c)
 {
     if (!c->behind_since && http_conn_unsent(c) >= HTTP_UNREAD_MAX) {
         c->behind_since = c->http->now;
     }
     return c->behind_since && c->http->now >= c->behind_since + HTTP_CROWDED_MS &&
-           http_server_is_crowded(c->http);
+           http_server_output_is_full(c->http);
 }
 
 /* Returns true if the server is waiting for this client to send, read or close. */
 static bool waits_for_client(const struct http_conn *c)
 {
     return c->phase == CONN_STREAMS || c->phase == CONN_HTTP2 ? http_conn_unsent(c) > 0
-                                                              : c->phase != CONN_WAITS;
+                                                              : c->phase != CONN_AWAITS_ANSWER;
 }
 
 /* Returns true if all output is sent, and the client only has not closed its side yet. An idle gRPC
  * client may never do that. */
-static bool has_all(const struct http_conn *c)
+static bool only_awaits_close(const struct http_conn *c)
 {
     return c->phase == CONN_DISCARDS && http_conn_unsent(c) == 0;
 }
@@ -136,8 +136,8 @@ static mono_ms timeout_of(const struct http_conn *c)
     if (!c->http->is_draining) {
         return c->timeout_ms;
     }
-    if (c->phase != CONN_ASKS) {
-        return has_all(c) ? HTTP_SWEEP_MS : HTTP_CROWDED_MS;
+    if (c->phase != CONN_READS_REQUEST) {
+        return only_awaits_close(c) ? HTTP_SWEEP_MS : HTTP_CROWDED_MS;
     }
     return c->is_used && !c->request ? 0 : HTTP_SWEEP_MS;
 }
@@ -149,11 +149,11 @@ static void sweep_run(struct http_server *h)
     for (struct http_conn *c = TAILQ_FIRST(&h->timed), *next; c; c = next) {
         next = TAILQ_NEXT(c, timed);
         c->since = c->since ? c->since : h->now;
-        if ((waits_for_client(c) && h->now >= c->since + timeout_of(c)) || is_in_the_way(c)) {
-            h->cut_off += c->phase != CONN_ASKS && !has_all(c);
+        if ((waits_for_client(c) && h->now >= c->since + timeout_of(c)) || hogs_memory(c)) {
+            h->cut_off += c->phase != CONN_READS_REQUEST && !only_awaits_close(c);
             turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
         } else {
-            http_conn_time(c, c->is_ready || (waits_for_client(c) && timeout_of(c) != UINT32_MAX));
+            http_conn_set_timed(c, c->is_ready || (waits_for_client(c) && timeout_of(c) != UINT32_MAX));
         }
     }
     h->sweep_at = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;
@@ -166,7 +166,7 @@ bool http_server_is_full(const struct http_server *h)
 
 bool http_server_lacks_memory(const struct http_server *h)
 {
-    return h->received > HTTP_MEMORY_MAX || http_server_is_crowded(h);
+    return h->received > HTTP_MEMORY_MAX || http_server_output_is_full(h);
 }
 
 void http_server_set_limit(struct http_server *h, uint32_t connections_max)
@@ -195,7 +195,7 @@ int http_server_open(struct event_base *base, const struct http_server_config *c
     TAILQ_INIT(&h->conns);
     TAILQ_INIT(&h->ready);
     TAILQ_INIT(&h->timed);
-    TAILQ_INIT(&h->spare.conns);
+    TAILQ_INIT(&h->evictable.conns);
     TAILQ_INIT(&h->overflow.conns);
     TAILQ_INIT(&h->overflow_sessions.conns);
     if (config->tls) {
@@ -249,7 +249,7 @@ void http_server_drain(struct http_server *h)
 {
     h->is_draining = true;
     for (struct http_conn *c = TAILQ_FIRST(&h->conns); c; c = TAILQ_NEXT(c, link)) {
-        http_conn_time(c, true);
+        http_conn_set_timed(c, true);
     }
     listener_hold(h->listener, true);
     for (int i = 0; i < h->own_sockets; i++) {
@@ -277,7 +277,7 @@ void http_server_turn(struct http_server *h, mono_ms now)
     if (h->sweep_at == UINT64_MAX || now >= h->sweep_at || h->is_draining) {
         sweep_run(h);
     }
-    while ((surplus = places_surplus(h)) != NULL) {
+    while ((surplus = admission_find_surplus(h)) != NULL) {
         turn_away(surplus, HTTP_NO_ROOM);
     }
     if (h->tunnels) { /* after the answers, because handshakes take time */

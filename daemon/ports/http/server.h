@@ -17,7 +17,7 @@
  *
  * Errors: a client that is disconnected within a request gets a refusal first. So does one that
  * sends bytes that are not HTTP, an unknown method, or a body whose length is unclear. A client
- * that has closed its sending side still gets its answer, unless http_watch_end() was called.
+ * that has closed its sending side still gets its answer, unless http_cancel_at_eof() was called.
  *
  * HTTPS: runs through a tunnel (net/tunnel.h), with the same limits. The handshake counts as part
  * of the first request. Unix sockets have no HTTPS.
@@ -73,7 +73,7 @@ struct http_refusal { /* of a request that the server's user has not seen, or ca
 };
 
 struct http_screen {
-    /* Gets each new TCP connection, and must pass it to http_server_take(), now or later. If it is
+    /* Gets each new TCP connection, and must pass it to http_server_accept(), now or later. If it is
      * NULL, all clients are allowed. */
     void (*client)(void *arg, int fd);
     void *arg;
@@ -111,7 +111,7 @@ void http_server_close(struct http_server *h);
 void http_server_set_tls(struct http_server *h, struct tls_context *tls);
 /* Starts serving a connection that struct http_screen has checked. If it is not allowed,
  * http_is_denied() returns true for it. */
-void http_server_take(struct http_server *h, int fd, bool is_allowed);
+void http_server_accept(struct http_server *h, int fd, bool is_allowed);
 void http_server_set_limit(struct http_server *h, uint32_t connections_max);
 /* Returns true if only this host can connect to the server. */
 bool http_server_is_local(const struct http_server *h);
@@ -128,7 +128,7 @@ void http_server_flush(struct http_server *h);
 /* Returns when the server next needs a turn, or UINT64_MAX. */
 mono_ms http_server_due(const struct http_server *h);
 /* Returns true if the unsent answers exceed HTTP_MEMORY_MAX. */
-bool http_server_is_crowded(const struct http_server *h);
+bool http_server_output_is_full(const struct http_server *h);
 /* Returns true if the limit of connections is exceeded now, or was since the server's last turn. */
 bool http_server_is_full(const struct http_server *h);
 /* Returns true if the open requests or the unsent answers exceed HTTP_MEMORY_MAX. */
@@ -210,7 +210,7 @@ int http_socket(const struct http_conn *c); /* Returns the descriptor of the con
 bool http_is_denied(const struct http_conn *c);
 /* Makes an overflow connection a regular one if there is room, or if `in_any_case` is set. Returns
  * false if it stays an overflow connection. */
-bool http_admits(struct http_conn *c, bool in_any_case);
+bool http_try_admit(struct http_conn *c, bool in_any_case);
 /* Returns a block that all requests of the connection share, which is zeroed at first. `size` must
  * be the same at each call. */
 void *http_connection_memory(struct http_conn *c, size_t size);
@@ -231,7 +231,7 @@ void http_reply(struct http_request *r, int status, const char *type, const stru
 void http_reply_cut(struct http_request *r, int status, const char *type, const struct buf *body);
 /* Makes a client that closes its sending side count as gone, so that on_gone() reports it. Use it
  * for an answer that may take long. */
-void http_watch_end(struct http_request *r);
+void http_cancel_at_eof(struct http_request *r);
 void http_stream_begin(struct http_request *r, const char *type);
 /* Begins an answer with status 200 and a body of `size` bytes, which http_stream_put() then sends
  * in parts. */
@@ -241,10 +241,10 @@ void http_stream_announce(struct http_request *r, size_t size);
 void http_stream_put(struct http_request *r, const struct buf *chunk);
 void http_stream_end(struct http_request *r);
 /* Shrinks the kernel's send buffer of the connection, so that a slow reader is noticed early. */
-void http_buffer_little(struct http_request *r);
+void http_shrink_send_buffer(struct http_request *r);
 size_t http_unsent(const struct http_request *r);
 /* Records how many bytes the caller keeps for the rest of the answer. They count for
- * http_server_is_crowded(). */
+ * http_server_output_is_full(). */
 void http_set_backlog(struct http_request *r, size_t size);
 /* Closes the connection without the last chunk, and frees the request. A stream of HTTP/1.0 over
  * plain TCP is reset. */

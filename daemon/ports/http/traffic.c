@@ -19,9 +19,9 @@ enum {
 /* ---- Reading ---- */
 
 /* Returns how many bytes may be read from the connection now. */
-static size_t appetite(const struct http_conn *c)
+static size_t read_allowance(const struct http_conn *c)
 {
-    if (c->has_ended || c->is_paused || (c->tunnel && tunnel_is_shaking(c->tunnel))) {
+    if (c->input_ended || c->is_paused || (c->tunnel && tunnel_is_handshaking(c->tunnel))) {
         return 0;
     }
     if (c->phase == CONN_HTTP2) {
@@ -30,7 +30,7 @@ static size_t appetite(const struct http_conn *c)
     if (c->phase == CONN_DISCARDS) {
         return HTTP_READ_MAX;
     }
-    uint64_t body = c->phase == CONN_ASKS && c->request ? c->request->message.left : 0;
+    uint64_t body = c->phase == CONN_READS_REQUEST && c->request ? c->request->message.left : 0;
     return body > HTTP_READ_AHEAD_MAX ? min_u64(body, HTTP_READ_MAX)
                                       : HTTP_READ_AHEAD_MAX - c->in.size;
 }
@@ -45,7 +45,7 @@ static void set_event(struct event *e, bool *is_added, bool is_wanted)
 
 /* Passes the bytes in c->in, followed by `data`, to the request parser or the HTTP/2 session. Bytes
  * that cannot be used yet stay in c->in. */
-static void take(struct http_conn *c, const uint8_t *data, size_t size)
+static void consume_input(struct http_conn *c, const uint8_t *data, size_t size)
 {
     bool has_kept = c->in.size > 0;
 
@@ -53,7 +53,7 @@ static void take(struct http_conn *c, const uint8_t *data, size_t size)
         buf_put(&c->in, data, size);
     }
     struct cursor in = has_kept ? cursor_over(c->in.data, c->in.size) : cursor_over(data, size);
-    if (c->phase == CONN_ASKS) {
+    if (c->phase == CONN_READS_REQUEST) {
         intake_read(c, &in);
     }
     if (c->phase == CONN_HTTP2) {
@@ -73,9 +73,9 @@ static void take(struct http_conn *c, const uint8_t *data, size_t size)
 static ssize_t receive(struct http_conn *c, size_t size)
 {
     if (c->tunnel) {
-        return tunnel_read(c->tunnel, c->http->piece, size);
+        return tunnel_read(c->tunnel, c->http->read_buffer, size);
     }
-    ssize_t n = recv(c->fd, c->http->piece, size, 0);
+    ssize_t n = recv(c->fd, c->http->read_buffer, size, 0);
     return n < 0 ? -errno : n;
 }
 
@@ -92,7 +92,7 @@ static void readable_cb(evutil_socket_t fd, short what, void *conn)
 {
     struct http_conn *c = conn;
     struct http_server *h = c->http;
-    size_t size = min_u64(appetite(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
+    size_t size = min_u64(read_allowance(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
 
     (void)fd;
     (void)what;
@@ -100,12 +100,12 @@ static void readable_cb(evutil_socket_t fd, short what, void *conn)
         ssize_t n = receive(c, size);
         if (n > 0) {
             h->turn_bytes += (size_t)n;
-            take(c, h->piece, (size_t)n);
+            consume_input(c, h->read_buffer, (size_t)n);
         }
-        c->has_ended = n == 0 || (n < 0 && n != -EAGAIN && n != -EINTR);
+        c->input_ended = n == 0 || (n < 0 && n != -EAGAIN && n != -EINTR);
         h->turns_needed = n == HTTP_READ_MAX ? HTTP_PIECE_TURNS : h->turns_needed;
     }
-    if (appetite(c) == 0) {
+    if (read_allowance(c) == 0) {
         set_event(&c->readable, &c->is_reading, false);
     }
     if (!c->is_reading || has_pending(c)) {
@@ -132,7 +132,7 @@ static void shrink_out(struct http_conn *c)
     struct buf rest = BUF_INIT;
 
     buf_put(&rest, c->out.data + c->sent, http_conn_unsent(c));
-    http_give_back(c->http, &c->out);
+    http_return_buffer(c->http, &c->out);
     c->out = rest;
     c->sent = 0;
 }
@@ -175,20 +175,20 @@ void http2_pause(struct http_conn *c, bool is_paused)
     }
 }
 
-static void ask_session(struct http_conn *c)
+static void collect_session_output(struct http_conn *c)
 {
     struct http_server *h = c->http;
     size_t before = c->out.size;
     size_t room = c->sent + HTTP_UNREAD_MAX;
 
-    http_borrow(h, &c->out);
+    http_borrow_buffer(h, &c->out);
     c->session_has_more = false;
     bool goes_on = h->config.http2->write(c->session, &c->out, room);
     c->session_has_more |= c->out.size >= room;
     h->unsent += c->out.size - before;
     c->since = before == 0 && c->out.size > 0 ? 0 : c->since;
     if (c->out.size == 0) {
-        http_give_back(h, &c->out);
+        http_return_buffer(h, &c->out);
     }
     if (!goes_on) {
         http_conn_dismiss(c);
@@ -199,9 +199,9 @@ static void ask_session(struct http_conn *c)
 
 /* Returns true if a client whose request waits has filled the read-ahead buffer. Nothing more is
  * read then, so the request would stay open after the client has left. */
-static bool hides_its_end(const struct http_conn *c)
+static bool is_too_far_ahead(const struct http_conn *c)
 {
-    return c->ends_with_it && c->http->config.body_max && c->in.size >= HTTP_READ_AHEAD_MAX;
+    return c->cancels_at_eof && c->http->config.body_max && c->in.size >= HTTP_READ_AHEAD_MAX;
 }
 
 /* Moves the connection to its next phase if its output is sent. Returns false if it has to be
@@ -210,13 +210,13 @@ static bool advance(struct http_conn *c)
 {
     bool is_sent = http_conn_unsent(c) == 0;
 
-    if (c->phase == CONN_TAKES && is_sent) {
+    if (c->phase == CONN_SENDS_ANSWER && is_sent) {
         if (c->is_last) {
             return false;
         }
-        http_conn_enter(c, CONN_ASKS);
+        http_conn_set_phase(c, CONN_READS_REQUEST);
         if (c->in.size > 0) {
-            take(c, NULL, 0);
+            consume_input(c, NULL, 0);
         }
     }
     if (c->phase == CONN_DISCARDS && is_sent && c->is_last) {
@@ -228,27 +228,27 @@ static bool advance(struct http_conn *c)
         (void)shutdown(c->fd, SHUT_WR);
         c->is_last = false;
     }
-    if (hides_its_end(c)) {
+    if (is_too_far_ahead(c)) {
         intake_refuse(c, HTTP_TOO_FAR_AHEAD);
         return false;
     }
-    return !c->has_ended || !(c->ends_with_it || c->phase == CONN_ASKS || c->phase == CONN_HTTP2 ||
+    return !c->input_ended || !(c->cancels_at_eof || c->phase == CONN_READS_REQUEST || c->phase == CONN_HTTP2 ||
                               (c->phase == CONN_DISCARDS && http_conn_unsent(c) == 0));
 }
 
 static void step(struct http_conn *c)
 {
     if (c->session && c->session_has_more && http_conn_unsent(c) < HTTP_UNREAD_MAX) {
-        ask_session(c);
+        collect_session_output(c);
     }
-    http_conn_rest(c);
-    bool had_no_room = http_conn_unsent(c) >= HTTP_UNREAD_MAX || http_server_is_crowded(c->http);
+    http_conn_clear_ready(c);
+    bool had_no_room = http_conn_unsent(c) >= HTTP_UNREAD_MAX || http_server_output_is_full(c->http);
     bool sends = http_conn_unsent(c) > 0 && !c->is_full;
     if ((sends && !send_out(c)) || !advance(c)) {
         http_conn_close(c);
         return;
     }
-    set_event(&c->readable, &c->is_reading, appetite(c) > 0);
+    set_event(&c->readable, &c->is_reading, read_allowance(c) > 0);
     set_event(&c->writable, &c->is_writing, c->is_full);
     if (has_pending(c)) {
         event_active(&c->readable, EV_READ, 0);
@@ -256,7 +256,7 @@ static void step(struct http_conn *c)
     /* Another turn follows at once: for the connection's next bytes, or for a stream that waits for
      * room. */
     if (!c->is_full && (http_conn_unsent(c) > 0 || c->session_has_more || (sends && had_no_room))) {
-        http_conn_rest(c);
+        http_conn_clear_ready(c);
         event_active(&c->writable, EV_WRITE, 0);
     }
 }
@@ -278,15 +278,15 @@ struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp)
     struct http_conn *c = mem_alloc(sizeof *c);
 
     *c =
-        (struct http_conn){.http = h, .fd = fd, .phase = CONN_ASKS, .timeout_ms = HTTP_REQUEST_MS};
+        (struct http_conn){.http = h, .fd = fd, .phase = CONN_READS_REQUEST, .timeout_ms = HTTP_REQUEST_MS};
     if (is_tcp) { /* the client may have connected before an inherited listener was tuned */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     }
     if (is_tcp && h->tunnels) {
-        c->tunnel = tunnels_enter(h->tunnels, fd, tunnel_changed, c);
+        c->tunnel = tunnels_accept(h->tunnels, fd, tunnel_changed, c);
     }
     if (c->tunnel && h->config.body_max == 0) { /* a read-only port has only small answers */
-        http_conn_buffer_little(c);
+        http_conn_shrink_send_buffer(c);
     }
     rd_assert(!event_assign(&c->readable, h->base, fd, EV_READ | EV_PERSIST, readable_cb, c));
     rd_assert(!event_assign(&c->writable, h->base, fd, EV_WRITE | EV_PERSIST, writable_cb, c));
@@ -297,7 +297,7 @@ struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp)
     h->admitted += !c->is_overflow;
     h->was_full |= c->is_overflow;
     c->checks_host = is_tcp && h->config.host_names;
-    http_conn_time(c, true);
-    http_conn_place(c, true);
+    http_conn_set_timed(c, true);
+    http_conn_update_eviction(c, true);
     return c;
 }

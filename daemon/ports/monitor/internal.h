@@ -30,8 +30,8 @@ struct monitor {
     struct monitor_config config; /* listen[] is not kept */
     mono_ms now;                  /* time of the turn */
     struct monitor_state state;   /* as of this turn, for the requests that are being answered */
-    struct monitor_calls fresh;   /* not handled yet */
-    struct monitor_calls asked;   /* waiting for monitor_answer() */
+    struct monitor_calls new_calls;   /* not handled yet */
+    struct monitor_calls pending;   /* waiting for monitor_answer() */
     struct monitor_calls waiting; /* waiting for a change of the state */
     struct monitor_calls streams;
     struct {

@@ -12,7 +12,7 @@ static void *on_request(void *monitor, struct http_request *request)
 
     call->monitor = monitor;
     call->request = request;
-    TAILQ_INSERT_TAIL(&call->monitor->fresh, call, link);
+    TAILQ_INSERT_TAIL(&call->monitor->new_calls, call, link);
     return call;
 }
 
@@ -45,8 +45,8 @@ int monitor_open(struct event_base *base, const struct monitor_config *config,
     m->ops = *ops;
     m->config = *config;
     m->beat_at = UINT64_MAX;
-    TAILQ_INIT(&m->fresh);
-    TAILQ_INIT(&m->asked);
+    TAILQ_INIT(&m->new_calls);
+    TAILQ_INIT(&m->pending);
     TAILQ_INIT(&m->waiting);
     TAILQ_INIT(&m->streams);
     TAILQ_INIT(&m->viewers.calls);
@@ -74,8 +74,8 @@ void monitor_close(struct monitor *m)
     if (!m) {
         return;
     }
-    cut_all(&m->fresh);
-    cut_all(&m->asked);
+    cut_all(&m->new_calls);
+    cut_all(&m->pending);
     cut_all(&m->waiting);
     cut_all(&m->streams);
     cut_all(&m->viewers.calls);
@@ -91,14 +91,14 @@ void monitor_set_tls(struct monitor *m, struct tls_context *tls)
 
 static void answer_fresh(struct monitor *m)
 {
-    struct monitor_call *call = TAILQ_FIRST(&m->fresh);
+    struct monitor_call *call = TAILQ_FIRST(&m->new_calls);
 
     if (!call) {
         return;
     }
     m->ops.state(m->ops.server, &m->state);
-    for (int i = 0; i < MONITOR_ANSWERS_MAX && (call = TAILQ_FIRST(&m->fresh)) != NULL; i++) {
-        TAILQ_REMOVE(&m->fresh, call, link);
+    for (int i = 0; i < MONITOR_ANSWERS_MAX && (call = TAILQ_FIRST(&m->new_calls)) != NULL; i++) {
+        TAILQ_REMOVE(&m->new_calls, call, link);
         monitor_routes_run(call);
     }
 }
@@ -116,7 +116,7 @@ void monitor_turn(struct monitor *m, mono_ms now)
 mono_ms monitor_due(const struct monitor *m)
 {
     return mono_earlier(http_server_due(m->server),
-                        TAILQ_EMPTY(&m->fresh) ? monitor_watchers_due(m) : m->now);
+                        TAILQ_EMPTY(&m->new_calls) ? monitor_watchers_due(m) : m->now);
 }
 
 bool monitor_has_watchers(const struct monitor *m)

@@ -108,7 +108,7 @@ static void run_health_lock(struct monitor *m, struct monitor_call *call)
     } else {
         call->lock = blob_copy(m->body.data, m->body.size);
         m->checks++;
-        TAILQ_INSERT_TAIL(&m->asked, call, link);
+        TAILQ_INSERT_TAIL(&m->pending, call, link);
         m->ops.check_lock(m->ops.server, call);
     }
 }
@@ -122,7 +122,7 @@ void monitor_answer_lock(struct monitor_call *call, bool is_held_here, const cha
 {
     struct monitor *m = call->monitor;
 
-    TAILQ_REMOVE(&m->asked, call, link);
+    TAILQ_REMOVE(&m->pending, call, link);
     m->body.size = 0;
     buf_printf(&m->body, "%s\n", line);
     monitor_reply(call, is_held_here ? 200 : 503, HTTP_TYPE_TEXT, &m->body);
@@ -195,13 +195,13 @@ static void run_history(struct monitor *m, struct monitor_call *call)
 
 static void run_status(struct monitor *m, struct monitor_call *call)
 {
-    TAILQ_INSERT_TAIL(&m->asked, call, link);
+    TAILQ_INSERT_TAIL(&m->pending, call, link);
     m->ops.status(m->ops.server, call);
 }
 
 static void run_members(struct monitor *m, struct monitor_call *call)
 {
-    TAILQ_INSERT_TAIL(&m->asked, call, link);
+    TAILQ_INSERT_TAIL(&m->pending, call, link);
     m->ops.members(m->ops.server, call);
 }
 
@@ -209,7 +209,7 @@ void monitor_answer(struct monitor_call *call, const void *json, size_t json_siz
 {
     struct monitor *m = call->monitor;
 
-    TAILQ_REMOVE(&m->asked, call, link);
+    TAILQ_REMOVE(&m->pending, call, link);
     m->body.size = 0;
     buf_put(&m->body, json, json_size);
     monitor_reply_json(call, 200);

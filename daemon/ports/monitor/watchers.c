@@ -74,7 +74,7 @@ void monitor_watchers_wait(struct monitor *m, struct monitor_call *call, uint64_
         call->etag = m->state.etag;
         call->until = m->now + wait_ms;
         join(call, &m->waiting);
-        http_watch_end(call->request);
+        http_cancel_at_eof(call->request);
     }
 }
 
@@ -125,8 +125,8 @@ static bool stream_begin(struct monitor_call *call, bool (*admits)(struct monito
     if (!admits(call)) {
         return false;
     }
-    http_buffer_little(call->request);
-    http_watch_end(call->request);
+    http_shrink_send_buffer(call->request);
+    http_cancel_at_eof(call->request);
     http_stream_begin(call->request, type);
     return true;
 }

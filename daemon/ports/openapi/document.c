@@ -11,7 +11,7 @@
 #include "ports/http/server.h"
 #include "ports/openapi/schema.h"
 
-static void set(json_t *object, const char *key, json_t *value)
+static void object_set(json_t *object, const char *key, json_t *value)
 {
     rd_assert(json_object_set_new(object, key, value) == 0);
 }
@@ -22,7 +22,7 @@ static void append(json_t *array, json_t *value)
 }
 
 /* Adds the members of the JSON object `more` to `object`, frees `more`, and returns `object`. */
-static json_t *join(json_t *object, json_t *more)
+static json_t *merge_objects(json_t *object, json_t *more)
 {
     rd_assert(json_object_update(object, more) == 0);
     json_decref(more);
@@ -39,7 +39,7 @@ static json_t *unless_empty(json_t *value)
     return NULL;
 }
 
-static json_t *flag(bool is_set)
+static json_t *true_or_absent(bool is_set)
 {
     return is_set ? json_true() : NULL;
 }
@@ -53,7 +53,7 @@ static json_t *reference(const char *section, const char *name)
 
 /* Returns the field's name relative to the object `parent`, which is "" for the top level. Returns
  * NULL if the field is not directly in that object. */
-static const char *name_in(const char *parent, const struct flat_field *f)
+static const char *relative_name(const char *parent, const struct flat_field *f)
 {
     size_t size = strlen(parent);
 
@@ -91,13 +91,13 @@ static json_t *type_of(const struct flat_fields *all, const struct flat_field *f
     for (const char *words = f->of; schema_next_word(&words, value);) {
         append(values, json_string(value));
     }
-    return join(json_loads(fixed[type], 0, NULL),
+    return merge_objects(json_loads(fixed[type], 0, NULL),
                 json_pack("{s:o*}", "enum", unless_empty(values)));
 }
 
 static json_t *nullable(json_t *type, bool is_nullable)
 {
-    return join(type, json_pack("{s:o*}", "nullable", flag(is_nullable)));
+    return merge_objects(type, json_pack("{s:o*}", "nullable", true_or_absent(is_nullable)));
 }
 
 static json_t *list_of(const struct flat_fields *all, const struct flat_field *f)
@@ -113,7 +113,7 @@ static json_t *object_of(const struct flat_fields *all, const char *parent)
     json_t *required = json_array(), *properties = json_object();
 
     for (const struct flat_field *f = all->items; f < all->items + all->count; f++) {
-        const char *name = name_in(parent, f);
+        const char *name = relative_name(parent, f);
 
         if (name && !(f->type & F_ABSENT)) {
             append(required, json_string(name));
@@ -122,7 +122,7 @@ static json_t *object_of(const struct flat_fields *all, const char *parent)
             json_t *type =
                 nullable(f->type & F_LIST ? list_of(all, f) : type_of(all, f), f->type & F_NULL);
 
-            set(properties, name, join(json_pack("{s:s}", "description", f->help), type));
+            object_set(properties, name, merge_objects(json_pack("{s:s}", "description", f->help), type));
         }
     }
     return json_pack("{s:s, s:o*, s:o}", "type", "object", "required", unless_empty(required),
@@ -140,27 +140,27 @@ static json_t *schemas_of(const struct port *port)
         json_t *schema = json_pack("{s:s}", "description", used.items[i]->help);
 
         schema_fields(used.items[i], &all);
-        set(schemas, used.items[i]->name,
-            join(join(schema, object_of(&all, "")),
-                 json_pack("{s:o*}", "additionalProperties", flag(all.count == 0))));
+        object_set(schemas, used.items[i]->name,
+            merge_objects(merge_objects(schema, object_of(&all, "")),
+                 json_pack("{s:o*}", "additionalProperties", true_or_absent(all.count == 0))));
     }
     return schemas;
 }
 
 /* ---- Bodies ---- */
 
-static void add_plain(json_t *content, const char *type, json_t *help)
+static void add_plain_content(json_t *content, const char *type, json_t *help)
 {
     bool is_text = strncmp(type, "text/", strlen("text/")) == 0;
 
-    set(content, type,
+    object_set(content, type,
         json_pack("{s:{s:s, s:s*, s:o*}}", "schema", "type", "string", "format",
                   is_text ? NULL : "binary", "description", help));
 }
 
 /* Adds the media type `type` to `content`, with the schemas that are named in the space-separated
  * `forms`. Adds nothing if they name no schema. */
-static void add_json(json_t *content, const char *type, const char *forms)
+static void add_json_content(json_t *content, const char *type, const char *forms)
 {
     char form[SCHEMA_WORD_SIZE];
     json_t *found = json_array();
@@ -171,9 +171,9 @@ static void add_json(json_t *content, const char *type, const char *forms)
         }
     }
     if (json_array_size(found) == 1) {
-        set(content, type, json_pack("{s:O}", "schema", json_array_get(found, 0)));
+        object_set(content, type, json_pack("{s:O}", "schema", json_array_get(found, 0)));
     } else if (json_array_size(found) > 1) { /* not oneOf: an answer may fit several open objects */
-        set(content, type, json_pack("{s:{s:O}}", "schema", "anyOf", found));
+        object_set(content, type, json_pack("{s:{s:O}}", "schema", "anyOf", found));
     }
     json_decref(found);
 }
@@ -183,15 +183,15 @@ static json_t *content_of(const struct port *port, const struct http_outcome *ou
     char form[SCHEMA_WORD_SIZE];
     json_t *content = json_object();
 
-    add_json(content, HTTP_TYPE_JSON, outcome->forms);
+    add_json_content(content, HTTP_TYPE_JSON, outcome->forms);
     for (const char *forms = outcome->forms; schema_next_word(&forms, form);) {
         if (!port_schema(form)) {
-            add_plain(content, form, NULL);
+            add_plain_content(content, form, NULL);
         }
     }
     if (outcome->lines) {
-        add_json(content, HTTP_TYPE_NDJSON, outcome->lines);
-        add_plain(content, HTTP_TYPE_EVENTS,
+        add_json_content(content, HTTP_TYPE_NDJSON, outcome->lines);
+        add_plain_content(content, HTTP_TYPE_EVENTS,
                   json_sprintf("Server-Sent Events, unless Accept has " HTTP_TYPE_NDJSON
                                ". The schema of that type describes each of its lines, and the "
                                "data of each event. %s",
@@ -206,8 +206,8 @@ static json_t *request_body(const char *what)
 {
     json_t *content = json_object();
 
-    add_plain(content, "text/plain", NULL);
-    add_plain(content, "application/octet-stream", NULL);
+    add_plain_content(content, "text/plain", NULL);
+    add_plain_content(content, "application/octet-stream", NULL);
     return json_pack("{s:s++, s:o}", "description", "The body is ", what,
                      ": up to 1 MiB, stored as it is. raftd ignores the Content-Type.", "content",
                      content);
@@ -232,11 +232,11 @@ static json_t *responses_of(const struct port *port, const struct http_operation
 
     for (const struct http_outcome *outcome = o->outcomes; outcome->status; outcome++) {
         (void)snprintf(shared, sizeof shared, "Error%d", outcome->status);
-        set(responses, shared + strlen("Error"),
+        object_set(responses, shared + strlen("Error"),
             outcome->help ? response(port, outcome, o->has_etag && outcome->status < 400)
                           : reference("responses", shared));
     }
-    set(responses, "default", reference("responses", "OtherError"));
+    object_set(responses, "default", reference("responses", "OtherError"));
     return responses;
 }
 
@@ -256,9 +256,9 @@ static bool has_status(const struct port *port, int status)
 
 /* Returns the port's shared error responses: one for each HTTP status, whose description has a line
  * for each error code. Each further code of a status replaces that response with a longer one. */
-static json_t *errors_of(const struct port *port)
+static json_t *error_responses(const struct port *port)
 {
-    struct http_outcome outcome = {.forms = port->failure, .help = port->other_errors};
+    struct http_outcome outcome = {.forms = port->error_schema, .help = port->other_errors};
     json_t *responses = json_pack("{s:o}", "OtherError", response(port, &outcome, false));
     struct http_error error;
     struct buf help = BUF_INIT;
@@ -270,7 +270,7 @@ static json_t *errors_of(const struct port *port)
         buf_printf(&help, "%s- `%s`: %s", help.size ? "\n" : "", error.code, error.help);
         outcome.help = buf_str(&help);
         if (has_status(port, error.status)) {
-            set(responses, name, response(port, &outcome, false));
+            object_set(responses, name, response(port, &outcome, false));
         }
     }
     buf_done(&help);
@@ -289,7 +289,7 @@ static json_t *parameter(const struct http_parameter *p)
         [HTTP_FLAG] = "{\"type\":\"boolean\"}"};
 
     return json_pack("{s:s, s:s, s:s, s:o*, s:o}", "name", p->name, "in", places[p->place],
-                     "description", p->help, "required", flag(p->is_required), "schema",
+                     "description", p->help, "required", true_or_absent(p->is_required), "schema",
                      json_loads(schemas[p->type], 0, NULL));
 }
 
@@ -326,9 +326,9 @@ static json_t *paths_of(const struct port *port)
                            o.parameters->name);
         }
         if (!json_object_get(paths, o.path)) {
-            set(paths, o.path, json_object());
+            object_set(paths, o.path, json_object());
         }
-        set(json_object_get(paths, o.path), verb, operation(port, &o));
+        object_set(json_object_get(paths, o.path), verb, operation(port, &o));
     }
     return paths;
 }
@@ -354,7 +354,7 @@ static json_t *document_of(const struct port *port)
     /* `{}` makes authentication optional, because a port may have no users configured. */
     json_t *security = json_pack(port->has_users ? "[{s:[]}, {s:[]}, {}]" : "[]", "basic", "token");
     json_t *components =
-        json_pack("{s:o, s:o, s:o*}", "schemas", schemas_of(port), "responses", errors_of(port),
+        json_pack("{s:o, s:o, s:o*}", "schemas", schemas_of(port), "responses", error_responses(port),
                   "securitySchemes", port->has_users ? security_schemes() : NULL);
 
     return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "openapi", "3.0.3", "info", info, "servers",
@@ -362,7 +362,7 @@ static json_t *document_of(const struct port *port)
                      components);
 }
 
-static int put(const char *text, size_t size, void *buf)
+static int append_to_buf(const char *text, size_t size, void *buf)
 {
     buf_put(buf, text, size);
     return 0;
@@ -375,7 +375,7 @@ int main(void)
         struct buf json = BUF_INIT;
         json_t *document = document_of(port);
 
-        rd_assert(json_dump_callback(document, put, &json, JSON_COMPACT) == 0);
+        rd_assert(json_dump_callback(document, append_to_buf, &json, JSON_COMPACT) == 0);
         json_decref(document);
         buf_put_u8(&json, '\n');
         (void)printf("static const uint8_t %s[] = {", port->name);

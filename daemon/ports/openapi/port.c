@@ -29,7 +29,7 @@ const struct port ports[] = {
                "resume, send the last id as Last-Event-ID.",
      .etag = "The mod_revision of the key, in quotes.",
      .has_users = true,
-     .failure = "Failure"},
+     .error_schema = "Failure"},
     {.name = "http",
      .title = "raftd: leader, status and health",
      .help = "The paths of the [http] port. It is read-only and has no authentication. Each node answers "
@@ -43,7 +43,7 @@ const struct port ports[] = {
      .events = "The events are `state`, with the etag as its id, `overview` and `hb`, whose data is {}.",
      .etag = "The etag of the state, in quotes.",
      .is_read_only = true,
-     .failure = "Refusal"},
+     .error_schema = "Refusal"},
     {0},
 };
 /* clang-format on */
@@ -69,7 +69,7 @@ static void add_forms(struct schema_set *set, const char *forms)
 
     while (schema_next_word(&forms, form)) {
         if (port_schema(form)) {
-            schemas_add(set, port_schema(form));
+            schema_set_add(set, port_schema(form));
         }
     }
 }
@@ -83,6 +83,6 @@ struct schema_set port_schemas(const struct port *port)
         add_forms(&set, operation.outcomes[0].forms);
         add_forms(&set, operation.outcomes[0].lines);
     }
-    add_forms(&set, port->failure);
+    add_forms(&set, port->error_schema);
     return set;
 }

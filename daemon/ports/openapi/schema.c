@@ -35,7 +35,7 @@ bool schema_next_word(const char **words, char word[SCHEMA_WORD_SIZE])
 
 /* ---- Fields ---- */
 
-static struct flat_field *add(struct flat_fields *out, const struct field *f, unsigned type)
+static struct flat_field *add_flat_field(struct flat_fields *out, const struct field *f, unsigned type)
 {
     rd_assert(out->count < SCHEMA_FIELDS_MAX && strlen(f->help) < sizeof out->items->help);
     struct flat_field *added = &out->items[out->count++];
@@ -48,8 +48,8 @@ static struct flat_field *add(struct flat_fields *out, const struct field *f, un
 
 static void add_bytes(struct flat_fields *out, const struct field *f, unsigned flags)
 {
-    (void)add(out, f, F_STRING | F_ABSENT | flags);
-    struct flat_field *twin = add(out, f, F_BYTES | F_ABSENT);
+    (void)add_flat_field(out, f, F_STRING | F_ABSENT | flags);
+    struct flat_field *twin = add_flat_field(out, f, F_BYTES | F_ABSENT);
 
     (void)snprintf(twin->name, sizeof twin->name, "%s_base64", f->name);
     (void)snprintf(twin->help, sizeof twin->help, "In place of `%s`, if that is not UTF-8.",
@@ -103,7 +103,7 @@ static void add_fields(struct flat_fields *out, const struct schema *schema, uns
         } else if (type == F_BYTES) {
             add_bytes(out, f, flags);
         } else {
-            (void)add(out, f, type | flags);
+            (void)add_flat_field(out, f, type | flags);
         }
     }
 }
@@ -127,7 +127,7 @@ static void add_once(struct schema_set *set, const struct schema *schema)
     set->items[set->count++] = schema;
 }
 
-void schemas_add(struct schema_set *set, const struct schema *schema)
+void schema_set_add(struct schema_set *set, const struct schema *schema)
 {
     size_t next = set->count;
     struct flat_fields fields;

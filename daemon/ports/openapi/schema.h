@@ -67,7 +67,7 @@ struct schema_set {
 const struct schema *schema_find(const char *name);
 /* Adds to `set` the schema and all schemas that its fields refer to, unless they are already in
  * it. */
-void schemas_add(struct schema_set *set, const struct schema *schema);
+void schema_set_add(struct schema_set *set, const struct schema *schema);
 
 enum { SCHEMA_WORD_SIZE = 64 };
 /* Copies the next of the space-separated `*words` into `word`, and advances `*words` past it.
@@ -99,7 +99,7 @@ struct port {
     /* descriptions of other errors, events and the ETag */
     const char *other_errors, *events, *etag;
     bool has_users, is_read_only;
-    const char *failure; /* the schema of its errors */
+    const char *error_schema; /* the schema of its errors */
 };
 
 extern const struct port ports[]; /* terminated by an entry whose name is NULL */

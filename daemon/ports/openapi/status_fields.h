@@ -22,7 +22,7 @@
 #define RAFTD_PORTS_OPENAPI_STATUS_FIELDS_H
 
 /* clang-format off */
-/* The top level, written by report_status(). `s` is the struct report_status. */
+/* The top level, written by report_put_status(). `s` is the struct report_status. */
 #define STATUS_FIELDS \
     ROW_TEXT("schema", REPORT_SCHEMA, "The version of this JSON: `raftd/1`.") \
     ROW_TEXT("version", RAFTD_VERSION, "The version of raftd.") \
@@ -60,7 +60,7 @@
         ROW_FLAG("health.starting", s->health.is_starting, "if the verdict may be bad only because this node has just started or is joining. It then still waits for a dial, a leader, its first entries or a report.") \
         ROW_FLAG("health.service_starting", s->health.result.has_starting_service, "if a service is being moved, or is starting within its allowance. `raftctl health` waits for that before it reports success.") \
         ROW_NONZERO_OR_ABSENT("health.proving_ms", s->health.result.proving_ms, "The longest `proving_ms` of the applications, if only they decide whether the cluster is healthy.") \
-        ROW_NONZERO_OR_NULL("health.told_by", s->health.by, "The id of the leader that has reported the facts, or null for this node's own view.") \
+        ROW_NONZERO_OR_NULL("health.told_by", s->health.reported_by, "The id of the leader that has reported the facts, or null for this node's own view.") \
         ROW_KNOWN_OR_NULL("health.age_ms", s->health.age_ms, "The time since that report.") \
         ROW_CUSTOM("health.differences", F_STRING | F_LIST, put_differences, &s->health, "A sentence for each setting that has to be the same on all members, and is not.")) \
     ROW_WRITTEN_BY(put_problems(j, s), FIELD_OF("problems", F_OBJECT | F_LIST, "Problem", "All that is wrong, the worst first. At most 32.")) \
@@ -71,8 +71,8 @@
     ROW_WRITTEN_BY(application_list_put(j, s), FIELD_OF("applications", F_OBJECT | F_LIST, "Application", "Each of them, sorted by name.")) \
     ROW_U64("commit_index", s->commit, "The last entry that the node knows to be committed.") \
     ROW_U64("applied_index", s->applied, "The last entry that it has applied.") \
-    ROW_U64("first_index", s->first, "The first entry of its log.") \
-    ROW_U64("last_index", s->last, "The last entry of its log.") \
+    ROW_U64("first_index", s->first_index, "The first entry of its log.") \
+    ROW_U64("last_index", s->last_index, "The last entry of its log.") \
     ROW_U64("revision", s->revision, "The revision of its keys.") \
     ROW_OBJECT("membership", "The version of `members`.", \
         ROW_U64("membership.index", s->members.index, "The index of the entry with this membership.") \
@@ -82,10 +82,10 @@
         ROW_CUSTOM("digest.value", F_STRING, put_hex, s->digest, "The hash, in hexadecimal.")) \
     ROW_OBJECT("quorum", "The voters of the membership in force.", \
         ROW_U64("quorum.voters", s->voters, "Their number.") \
-        ROW_U64("quorum.need", s->need, "The size of a majority.") \
+        ROW_U64("quorum.need", s->majority, "The size of a majority.") \
         ROW_U64("quorum.reachable", s->tally.reachable, "How many of them are reachable.") \
         ROW_U64("quorum.failure_tolerance", failure_tolerance(s), "How many more have the ability `sound` than are needed, or fewer if links between them are missing.") \
-        ROW_U64("quorum.able", s->tally.able, "How many of them can store a write.")) \
+        ROW_U64("quorum.able", s->tally.writable, "How many of them can store a write.")) \
     ROW_U64("level", s->level, "The level of the cluster. Level 2 has key leases and watches, and level 3 keys above 480 bytes.") \
     ROW_U64("keys", s->keys, "The number of keys.") \
     ROW_U64("key_leases", s->leases, "The number of key leases.") \
@@ -134,7 +134,7 @@
         ROW_TEXT("lease_cgroups.path", group->path, "The path of the group.") \
         ROW_U64("lease_cgroups.leases", group->leases, "The number of leases that end with it.") \
         ROW_TEXT_OR_NULL("lease_cgroups.trouble", group->trouble, "Why it has no effect, or null if it has.")) \
-    ROW_OBJECTS("api_limits", limit, s->limits, s->limits_count, "The limits of the [api] port.", \
+    ROW_OBJECTS("api_limits", limit, s->api_limits, s->api_limits_count, "The limits of the [api] port.", \
         ROW_TEXT("api_limits.name", limit->name, "`connections`, `streams`, `watches` or `memory`.") \
         ROW_U64("api_limits.value", limit->value, "The limit; for memory in bytes.") \
         ROW_BOOL("api_limits.reached", limit->is_reached, "True if it was reached in the last minute.") \
@@ -186,7 +186,7 @@
 /* A member's `verdict`, written by tone_put_text(). */
 #define VERDICT_FIELDS \
     ROW_OBJECT_IF("verdict", m->verdict.verdict, "Why the leadership goes to it, or does not. Null for the leader, and until the leader has reported.", \
-        ROW_TEXT("verdict.name", texts[m->verdict.verdict].word, "A stable word, such as `lacks` or `no_better`. raftctl(1) lists them, under Verdicts.") \
+        ROW_TEXT("verdict.name", verdict_texts[m->verdict.verdict].word, "A stable word, such as `lacks` or `no_better`. raftctl(1) lists them, under Verdicts.") \
         ROW_TEXT_OR_NULL("verdict.application", subject_of(all, m).text, "The label of the application that it is about.") \
         ROW_NONZERO_OR_NULL("verdict.wait_ms", m->verdict.wait_ms, "The time until it ends by itself, if that is known.") \
         ROW_TEXT_OR_NULL("verdict.reason", buf_str(&reason), "Why the leadership does not go there now, and what ends that, for people."))
@@ -210,7 +210,7 @@
 #define APPLICATION_FIELDS \
     ROW_TEXT_OR_NULL("name", r->column->key.name, "Its name, if it has one.") \
     ROW_TEXT("label", application_label(&r->column->key).text, "Its name, or else its kind and number, such as `(exec 1)`. The metrics use it.") \
-    ROW_TEXT_OR_NULL("state", shows_start(r) ? "starting" : application_state_text(r->state), "`starting`, `runs`, `finished`, `moving`, `failing` or `nowhere`. Null without a report of a leader.") \
+    ROW_TEXT_OR_NULL("state", is_shown_as_starting(r) ? "starting" : application_state_text(r->state), "`starting`, `runs`, `finished`, `moving`, `failing` or `nowhere`. Null without a report of a leader.") \
     ROW_BOOL("starting", r->is_starting, "True if the copy on the leader has not passed its check yet, also in the states `moving` and `failing`.") \
     ROW_BOOL("down", r->is_down, "True if it makes the cluster degraded.") \
     ROW_BOOL("needs_lock", r->needs_lock, "True if it is down, and waits only on voters that lack another application.") \

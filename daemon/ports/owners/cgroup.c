@@ -135,7 +135,7 @@ static bool cgroup_lists(int group, pid_t pid)
 }
 
 /* Returns the cache entry of the group with this id, or else the oldest entry. */
-static struct cgroup_processes *place_for(struct cgroup_cache *m, uint64_t id)
+static struct cgroup_processes *cache_entry_for(struct cgroup_cache *m, uint64_t id)
 {
     struct cgroup_processes *oldest = m->lists;
 
@@ -151,7 +151,7 @@ static struct cgroup_processes *place_for(struct cgroup_cache *m, uint64_t id)
 bool cgroup_has_process_cached(struct cgroup_cache *m, int group, pid_t pid, mono_ms now)
 {
     struct cgroup_processes list = {.id = cgroup_id(group), .until = now + REMEMBERED_MS};
-    struct cgroup_processes *known = place_for(m, list.id);
+    struct cgroup_processes *known = cache_entry_for(m, list.id);
 
     if (known->id == list.id && now < known->until && has_process(known, pid)) {
         return true;
@@ -167,7 +167,7 @@ bool cgroup_has_process_cached(struct cgroup_cache *m, int group, pid_t pid, mon
     return is_listed;
 }
 
-void cgroup_memory_done(struct cgroup_cache *m)
+void cgroup_cache_done(struct cgroup_cache *m)
 {
     for (uint32_t i = 0; i < CGROUP_REMEMBERED; i++) {
         mem_free(m->lists[i].pids);

@@ -33,7 +33,7 @@ struct cgroup_cache { /* caches the processes of large groups; empty if all zero
         uint32_t count, capacity;
     } lists[CGROUP_REMEMBERED];
 };
-void cgroup_memory_done(struct cgroup_cache *m);
+void cgroup_cache_done(struct cgroup_cache *m);
 
 /* Returns true if the process is in the group itself, or was a moment ago. The list of a large
  * group is cached in `m`, because thousands of clients may share a group, and it is too long to be

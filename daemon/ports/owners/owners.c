@@ -26,8 +26,8 @@ enum {
     EVENTS_MAX = 64,
     LOGGED_MAX = 16, /* logged revocations per owner */
     BUCKETS = 1024,
-    OWNERS_SURE = 256, /* groups that are watched however few descriptors are left */
-    FULL_SAID_MS = 60000,
+    OWNERS_MIN = 256, /* groups that are watched however few descriptors are left */
+    FULL_LOG_MS = 60000,
 };
 
 enum group_state { WATCHED, ENDED, DISMISSED };
@@ -39,7 +39,7 @@ struct watched_group {
     uint64_t number, id;
     char *path;
     bool is_listed;
-    enum group_state fate;
+    enum group_state state;
     int events;
     pid_t pid; /* the witness, with `pidfd`; 0 if the socket `end` is the witness */
     int pidfd;
@@ -59,7 +59,7 @@ struct owners {
     LIST_HEAD(, watched_group) by_number[BUCKETS], by_pid[BUCKETS]; /* a listed group has the pid 0 */
     uint32_t count, sidecars;
     uint64_t descriptors; /* client_limit_descriptors() */
-    mono_ms full_said_until;
+    mono_ms full_logged_until;
     struct cgroup_cache memory;
     uint64_t numbers, revoked;
     char *paths[OWNERS_LISTED_MAX];
@@ -92,11 +92,11 @@ static void unwatch(int *fd)
     *fd = -1;
 }
 
-static void settle(struct watched_group *g, enum group_state fate)
+static void stop_watching(struct watched_group *g, enum group_state state)
 {
     unwatch(&g->events);
     unwatch(&g->pidfd);
-    g->fate = fate;
+    g->state = state;
     g->astray_since = 0;
     g->all->is_busy = true;
 }
@@ -143,13 +143,13 @@ static bool witness_is_gone(const struct watched_group *g)
  * descriptor has the lowest free number, so a high `directory` shows that few are left. */
 static bool has_room(struct owners *o, int directory)
 {
-    const bool lacks_descriptors = (uint64_t)directory >= o->descriptors && o->count >= OWNERS_SURE;
+    const bool lacks_descriptors = (uint64_t)directory >= o->descriptors && o->count >= OWNERS_MIN;
 
     if (!lacks_descriptors && o->count < o->sidecars + OWNERS_SPARE) {
         return true;
     }
-    if (now_of(o) >= o->full_said_until) {
-        o->full_said_until = now_of(o) + FULL_SAID_MS;
+    if (now_of(o) >= o->full_logged_until) {
+        o->full_logged_until = now_of(o) + FULL_LOG_MS;
         log_warning("owners", "cannot watch more control groups, so new leases end by their TTL",
                     LOG_U64("groups", o->count),
                     LOG_STR("do", lacks_descriptors ? CLIENT_LIMIT_DESCRIPTORS
@@ -198,7 +198,7 @@ static void record_astray(struct watched_group *g)
  * nothing. */
 static void examine(struct watched_group *g)
 {
-    if (g->fate != WATCHED) {
+    if (g->state != WATCHED) {
         return;
     }
     bool is_empty = cgroup_state(g->events) == CGROUP_EMPTY;
@@ -210,18 +210,18 @@ static void examine(struct watched_group *g)
         if (is_empty) {
             /* Not the time of the turn: the client may have worked after that was read. */
             g->revoke_at = g->linger_ms ? mono_after(mono_now_ms(), g->linger_ms) : 0;
-            settle(g, ENDED);
+            stop_watching(g, ENDED);
         }
     } else if (g->astray_since && now_of(g->all) >= g->astray_since + ASTRAY_MS) {
         log_info("owners", "a client has left its control group, so its leases end by their TTL",
                  LOG_STR("cgroup", g->path));
-        settle(g, DISMISSED);
+        stop_watching(g, DISMISSED);
     } else {
         record_astray(g);
     }
 }
 
-static struct watched_group *numbered(const struct owners *o, uint64_t number)
+static struct watched_group *find_by_number(const struct owners *o, uint64_t number)
 {
     struct watched_group *g = LIST_FIRST(&o->by_number[number % BUCKETS]);
 
@@ -243,7 +243,7 @@ static struct watched_group *find_watched(const struct owners *o, pid_t pid, uin
     struct watched_group *g;
 
     LIST_FOREACH (g, &o->by_pid[pid % BUCKETS], pid_link) {
-        if (g->fate == WATCHED && g->id == id && g->is_listed == (pid == 0) &&
+        if (g->state == WATCHED && g->id == id && g->is_listed == (pid == 0) &&
             (g->is_listed || (g->pid == pid && !witness_is_gone(g)))) {
             break;
         }
@@ -280,14 +280,14 @@ void owners_check_named(struct owners *o, struct call *call, struct client_origi
     if (!o->mount || pid <= 0 || !may_bind(call) || memchr(path->data, 0, path->size)) {
         return;
     }
-    struct watched_group *g = numbered(o, origin->number);
+    struct watched_group *g = find_by_number(o, origin->number);
     struct buf text = BUF_INIT;
 
     buf_put(&text, path->data, path->size);
     origin->pid = pid;
     if (!g || strcmp(g->path, buf_str(&text)) != 0) {
         g = verify(o, origin, buf_str(&text), false);
-    } else if (g->fate == WATCHED && now_of(o) >= g->verified_at + TICK_MS) {
+    } else if (g->state == WATCHED && now_of(o) >= g->verified_at + TICK_MS) {
         g->verified_at = now_of(o);
         if (verify(o, origin, g->path, false) != g) {
             record_astray(g);
@@ -332,7 +332,7 @@ void owners_set_list(struct owners *o, const char *const *paths, uint32_t count)
     o->sees_tcp = count > 0 && tcp_reports_groups();
     LIST_FOREACH (g, &o->groups, link) {
         if (g->is_listed && !is_in_list(o, g->path)) {
-            settle(g, DISMISSED);
+            stop_watching(g, DISMISSED);
         }
     }
 }
@@ -374,11 +374,11 @@ void owners_check_listed(struct owners *o, struct call *call, struct client_orig
 
         origin->number = found ? found->number : 0;
     }
-    struct watched_group *g = numbered(o, origin->number);
+    struct watched_group *g = find_by_number(o, origin->number);
     if (!g) {
         return;
     }
-    if (g->fate == WATCHED && !g->astray_since) {
+    if (g->state == WATCHED && !g->astray_since) {
         (void)take_witness(g, origin);
     }
     call_set_owner(call, &g->owner);
@@ -426,27 +426,27 @@ static bool visit(struct watched_group *g, bool is_tick)
     if (is_tick || g->astray_since) {
         examine(g);
     }
-    if (g->fate == ENDED && now_of(g->all) < g->revoke_at) {
+    if (g->state == ENDED && now_of(g->all) < g->revoke_at) {
         g->all->poll_at = mono_earlier(g->all->poll_at, g->revoke_at);
-    } else if (g->fate == ENDED) {
+    } else if (g->state == ENDED) {
         revocations_start(g->all->frontend, owner, log_revoked);
         g->all->has_backlog = g->all->has_backlog || owner->bindings_count > 0;
     }
-    while (g->fate == DISMISSED && owner->bindings_count > 0) {
+    while (g->state == DISMISSED && owner->bindings_count > 0) {
         binding_detach(LIST_FIRST(&owner->bindings));
     }
     bool is_used = owner->bindings_count > 0 || owner->calls > 0;
-    if (!is_used && (g->fate != WATCHED || (is_tick && !g->is_listed))) {
+    if (!is_used && (g->state != WATCHED || (is_tick && !g->is_listed))) {
         group_free(g);
         return false;
     }
     if (g->astray_since) {
         g->all->poll_at = mono_earlier(g->all->poll_at, now_of(g->all) + ASTRAY_POLL_MS);
     }
-    return g->astray_since || g->fate != WATCHED;
+    return g->astray_since || g->state != WATCHED;
 }
 
-void owners_take(struct owners *o)
+void owners_turn(struct owners *o)
 {
     struct calls *calls = o->frontend->calls;
     bool is_tick = calls->now >= o->tick_at, is_busy = false;
@@ -523,7 +523,7 @@ void owners_close(struct owners *o)
         group_free(g);
     }
     clear_list(o);
-    cgroup_memory_done(&o->memory);
+    cgroup_cache_done(&o->memory);
     unwatch(&o->epoll);
     mem_free(o);
 }

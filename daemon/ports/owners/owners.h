@@ -4,7 +4,7 @@
  * client's process, or for TCP the socket that was used last. A witness that stays shows that the
  * client has moved to another group. Then, and after any failure, the TTL applies.
  *
- * One turn: owners_take() after calls_begin(), and after the transports have started their calls.
+ * One turn: owners_turn() after calls_begin(), and after the transports have started their calls.
  * Threads: loop thread only.
  * Limits: one owner for each sidecar, and OWNERS_SPARE more. Each has two descriptors.
  * Ownership: calls_done() comes before owners_close(). */
@@ -56,7 +56,7 @@ void owners_check_listed(struct owners *o, struct call *call, struct client_orig
 /* Returns the descriptor whose readability has to cause owners_wake(), or -1. */
 int owners_fd(const struct owners *o);
 void owners_wake(struct owners *o);
-void owners_take(struct owners *o);
+void owners_turn(struct owners *o);
 /* Returns when the watched groups next need a turn, or UINT64_MAX. */
 mono_ms owners_due(const struct owners *o);
 

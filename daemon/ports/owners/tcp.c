@@ -60,7 +60,7 @@ static int exchange(const struct tcp_end *end, struct diag_reply *out)
 
 /* Asks the kernel about the socket `end`, and returns 0 or -errno. If there is no such connection,
  * the kernel answers with a listener on its port, for which the result is -ENOENT. */
-static int ask(const struct tcp_end *end, struct diag_reply *out)
+static int query_socket(const struct tcp_end *end, struct diag_reply *out)
 {
     memset(out, 0, sizeof *out);
     tcp_prepare();
@@ -117,7 +117,7 @@ static bool find(const union tcp_address *from, const union tcp_address *to, str
     end->id.idiag_if = from->any.sa_family == AF_INET6 ? from->v6.sin6_scope_id : 0;
     put_address(from, &end->id.idiag_sport, end->id.idiag_src);
     put_address(to, &end->id.idiag_dport, end->id.idiag_dst);
-    if (ask(end, out)) {
+    if (query_socket(end, out)) {
         return false;
     }
     memcpy(end->id.idiag_cookie, out->socket.id.idiag_cookie, sizeof end->id.idiag_cookie);
@@ -161,7 +161,7 @@ bool tcp_find_client_user(int fd, uid_t *out)
 bool tcp_is_closed(const struct tcp_end *end)
 {
     struct diag_reply answer;
-    int code = ask(end, &answer);
+    int code = query_socket(end, &answer);
 
     return code ? code == -ENOENT || code == -ESTALE : answer.socket.idiag_inode == 0;
 }

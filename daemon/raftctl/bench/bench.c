@@ -73,17 +73,17 @@ static int print_json(const struct bench *b, struct ctl_error *e)
     double rate = (double)(uint64_t)(ops_per_s(s) * 10 + 0.5) / 10;
     json_t *by_code = json_pack("{}");
     json_t *all = json_pack(
-        "{s:o, s:o, s:f, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o}", "ops", ctl_number(s->ops),
-        "errors", ctl_number(s->errors), "ops_per_s", rate, "p50_us",
-        ctl_number(histogram_at(&s->latency_us, 500)), "p99_us",
-        ctl_number(histogram_at(&s->latency_us, 990)), "max_us", ctl_number(s->latency_us.max),
-        "op", b->phase.op == LOAD_PUT ? "put" : "get", "clients", ctl_number(b->phase.clients),
-        "connections", ctl_number(b->config.connections), "size", ctl_number(b->config.value_size),
-        "elapsed_ms", ctl_number(s->elapsed_us / 1000), "errors_by_code", by_code);
+        "{s:o, s:o, s:f, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o}", "ops", ctl_json_number(s->ops),
+        "errors", ctl_json_number(s->errors), "ops_per_s", rate, "p50_us",
+        ctl_json_number(histogram_percentile(&s->latency_us, 500)), "p99_us",
+        ctl_json_number(histogram_percentile(&s->latency_us, 990)), "max_us", ctl_json_number(s->latency_us.max),
+        "op", b->phase.op == LOAD_PUT ? "put" : "get", "clients", ctl_json_number(b->phase.clients),
+        "connections", ctl_json_number(b->config.connections), "size", ctl_json_number(b->config.value_size),
+        "elapsed_ms", ctl_json_number(s->elapsed_us / 1000), "errors_by_code", by_code);
 
     for (uint32_t i = 0; i < s->codes_count; i++) {
         (void)json_object_set_new(by_code, ctl_code_name(s->codes[i].code),
-                                  ctl_number(s->codes[i].count));
+                                  ctl_json_number(s->codes[i].count));
     }
     return ctl_print_json(all, e);
 }
@@ -101,8 +101,8 @@ static int print_text(const struct bench *b, struct ctl_error *e)
                b->config.connections == 1 ? "" : "s", (double)s->elapsed_us / 1e6, s->ops,
                ops_per_s(s));
     buf_printf(&out, "latency     p50 %.3f ms, p99 %.3f ms, max %.3f ms\n",
-               (double)histogram_at(&s->latency_us, 500) / 1000,
-               (double)histogram_at(&s->latency_us, 990) / 1000, (double)s->latency_us.max / 1000);
+               (double)histogram_percentile(&s->latency_us, 500) / 1000,
+               (double)histogram_percentile(&s->latency_us, 990) / 1000, (double)s->latency_us.max / 1000);
     buf_printf(&out, "errors      %" PRIu64, s->errors);
     for (uint32_t i = 0; i < s->codes_count; i++) {
         buf_printf(&out, "%s%s %" PRIu64, i ? ", " : " (", ctl_code_name(s->codes[i].code),
@@ -115,7 +115,7 @@ static int print_text(const struct bench *b, struct ctl_error *e)
 /* ---- The run ---- */
 
 /* Puts or deletes each key of the benchmark once. Returns 0 or the first error. */
-static int go_through(const struct bench *b, enum load_op op, struct ctl_error *e)
+static int run_on_each_key(const struct bench *b, enum load_op op, struct ctl_error *e)
 {
     struct load_stats s;
     int code = load_run(b->load, &(struct load_phase){.op = op, .clients = KEY_CLIENTS}, &s, e);
@@ -141,7 +141,7 @@ static int measure(struct bench *b, bool keeps_keys, struct ctl_error *e)
     }
     bool usable = code != -RD_EDAEMON && code != -RD_ETIMEOUT && code != -RD_EPERMISSION;
     /* An error here does not change the measurement. */
-    if (usable && !keeps_keys && go_through(b, LOAD_DEL, &why)) {
+    if (usable && !keeps_keys && run_on_each_key(b, LOAD_DEL, &why)) {
         ctl_note(b->config.ctl, "raftctl: bench: some keys under %s could not be deleted: %s",
                  b->config.prefix, why.message);
     }
@@ -154,7 +154,7 @@ int bench_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
 
     bench_configure(&b, ctl, inv);
     int code = load_open(&b.config, &b.load, e);
-    code = code || b.phase.op != LOAD_GET ? code : go_through(&b, LOAD_PUT, e);
+    code = code || b.phase.op != LOAD_GET ? code : run_on_each_key(&b, LOAD_PUT, e);
     code = code ? code : measure(&b, inv->set[OPT_KEEP], e);
     if (code == 0) {
         code = ctl->json ? print_json(&b, e) : print_text(&b, e);

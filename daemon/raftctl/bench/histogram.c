@@ -33,7 +33,7 @@ void histogram_add(struct histogram *h, uint64_t value)
     }
 }
 
-uint64_t histogram_at(const struct histogram *h, uint32_t per_mille)
+uint64_t histogram_percentile(const struct histogram *h, uint32_t per_mille)
 {
     uint64_t wanted = h->count / 1000 * per_mille + (h->count % 1000 * per_mille + 999) / 1000;
     uint64_t seen = 0;

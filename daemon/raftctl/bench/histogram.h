@@ -18,6 +18,6 @@ void histogram_add(struct histogram *h, uint64_t value);
 /* Returns a percentile: the smallest value that at least `per_mille` of a thousand values do not
  * exceed. It is rounded up to the end of its bucket, but is never above the largest value seen.
  * Returns 0 for an empty histogram. */
-uint64_t histogram_at(const struct histogram *h, uint32_t per_mille);
+uint64_t histogram_percentile(const struct histogram *h, uint32_t per_mille);
 
 #endif

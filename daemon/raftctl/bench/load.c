@@ -129,7 +129,7 @@ static bool next_key(struct load_generator *l, uint32_t *key)
     return false;
 }
 
-static void issue(struct load_generator *l, uint32_t client, uint64_t now_us)
+static void issue_request(struct load_generator *l, uint32_t client, uint64_t now_us)
 {
     static const char *const commands[] = {"put", "get", "del"};
     struct admin_request *req = &l->request;
@@ -163,7 +163,7 @@ static void resume_clients(struct load_generator *l, uint64_t now_us)
         const struct load_client *first = STAILQ_FIRST(&l->paused);
 
         STAILQ_REMOVE_HEAD(&l->paused, link);
-        issue(l, (uint32_t)(first - l->clients), now_us);
+        issue_request(l, (uint32_t)(first - l->clients), now_us);
     }
 }
 
@@ -182,7 +182,7 @@ static void count_error(struct load_stats *s, const struct command *command,
         s->codes_count = i < s->codes_count ? s->codes_count : i + 1;
     }
     if (s->first_error.code == 0) {
-        (void)command_refused(command, reply, &s->first_error);
+        (void)command_fail_refused(command, reply, &s->first_error);
     }
 }
 
@@ -214,7 +214,7 @@ static void take_reply(struct load_generator *l, const struct admin_reply *reply
     }
     l->stats->ops++;
     histogram_add(&l->stats->latency_us, now_us - l->clients[client].since_us);
-    issue(l, client, now_us);
+    issue_request(l, client, now_us);
 }
 
 /* ---- Sockets ---- */
@@ -244,7 +244,7 @@ static int take_replies(struct load_generator *l, struct buf *in, uint64_t now_u
             return conn_lost(l, e, "it does not speak this raftctl's protocol");
         }
         if (client_is_refusal(&reply)) {
-            code = command_refused(l->config.command, &reply, e);
+            code = command_fail_refused(l->config.command, &reply, e);
         } else {
             take_reply(l, &reply, now_us);
         }
@@ -309,13 +309,13 @@ static void tick(struct load_generator *l, uint64_t now_us)
         (void)fprintf(stderr,
                       "%4" PRIu64 "s  %8" PRIu64 " op/s  p99 %" PRIu64 " us  errors %" PRIu64 "\n",
                       (now_us - l->started_us) / SECOND_US, s->ops - l->tick_ops,
-                      histogram_at(&s->latency_us, 990), s->errors);
+                      histogram_percentile(&s->latency_us, 990), s->errors);
     }
     l->tick_us += SECOND_US;
     l->tick_ops = s->ops;
 }
 
-static int turn(struct load_generator *l, struct ctl_error *e)
+static int poll_connections(struct load_generator *l, struct ctl_error *e)
 {
     const uint32_t count = l->config.connections;
     int code = 0;
@@ -349,9 +349,9 @@ int load_run(struct load_generator *l, const struct load_phase *phase, struct lo
     l->tick_us = now_us + SECOND_US;
     l->tick_ops = 0;
     for (uint32_t i = 0; i < phase->clients; i++) {
-        issue(l, i, now_us);
+        issue_request(l, i, now_us);
     }
-    while ((l->open || !STAILQ_EMPTY(&l->paused)) && (code = turn(l, e)) == 0) {
+    while ((l->open || !STAILQ_EMPTY(&l->paused)) && (code = poll_connections(l, e)) == 0) {
         now_us = mono_now_us();
         resume_clients(l, now_us);
         if (now_us >= l->tick_us) {

@@ -22,7 +22,7 @@ static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
 
 /* ---- Requests ---- */
 
-int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e)
+int changes_parse_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e)
 {
     struct host_port address;
 
@@ -47,7 +47,7 @@ static void fill_options(const struct invocation *inv, struct admin_request *req
     req->learner = inv->set[OPT_LEARNER];
     req->no_wait = inv->set[OPT_NO_WAIT];
     req->force = inv->set[OPT_FORCE];
-    req->grace_ms = command_grace(inv);
+    req->grace_ms = command_grace_ms(inv);
 }
 
 /* Returns true if `host` is probably a typing mistake: a member id without its address, or an IPv6
@@ -60,7 +60,7 @@ static bool is_likely_a_mistake(const char *host)
            (last && host[0] != '[' && last != strchr(host, ':') && strcmp(last, ":7400") == 0);
 }
 
-int changes_take_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e)
+int changes_parse_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e)
 {
     struct host_port address;
 
@@ -71,10 +71,10 @@ int changes_take_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl
                         text);
     }
     if (units_parse_host_port(text, &(struct host_port){0}) == 0) {
-        return changes_take_address(text, out, e);
+        return changes_parse_address(text, out, e);
     }
     endpoint_text(&address, out);
-    return changes_take_address(out, out, e);
+    return changes_parse_address(out, out, e);
 }
 
 /* Parses the arguments "[ID] HOST[:PORT]" of a new member into the request, starting at index `at`.
@@ -85,7 +85,7 @@ static int fill_newcomer(const struct invocation *inv, uint32_t at, const char *
     const bool has_id = inv->args_count > at + 1;
     const int code = has_id ? fill_id(what, inv->args[at], &req->member_id, e) : 0;
 
-    return code ? code : changes_take_host(inv->args[at + has_id], req->address, e);
+    return code ? code : changes_parse_host(inv->args[at + has_id], req->address, e);
 }
 
 int fill_add_server(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
@@ -94,7 +94,7 @@ int fill_add_server(const struct invocation *inv, struct admin_request *req, str
     return fill_newcomer(inv, 0, "ID", req, e);
 }
 
-static const char *advice_on(const struct ctl_error *e)
+static const char *advice_for_error(const struct ctl_error *e)
 {
     if (e->code == -RD_EUNREACHABLE || e->code == -RD_ETIMEOUT) {
         return ". Check that raftd runs there, and that no firewall blocks its port";
@@ -106,7 +106,7 @@ static const char *advice_on(const struct ctl_error *e)
     return "";
 }
 
-int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_error *e)
+int changes_fetch_member_id(struct ctl *ctl, struct admin_request *req, struct ctl_error *e)
 {
     static const struct command identify = {.name = "identify", .needs = NEEDS_OPERATOR};
     struct admin_request ask = {.timeout_ms = req->timeout_ms};
@@ -119,7 +119,7 @@ int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_erro
     if (!answer) {
         const struct ctl_refusal_details facts = e->facts;
         (void)ctl_fail(e, e->code, "cannot learn the id of the node at %s: %s%s", req->address,
-                       e->message, advice_on(e));
+                       e->message, advice_for_error(e));
         e->facts = facts;
         return invite_advice_add(ctl, req, e);
     }
@@ -128,13 +128,13 @@ int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_erro
     return 0;
 }
 
-int changes_add(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+int changes_add_server(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                 struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill(inv, &req, e);
 
-    code = code ? code : changes_identify(ctl, &req, e);
+    code = code ? code : changes_fetch_member_id(ctl, &req, e);
     if (code == 0 && command_ask(ctl, inv->command, &req, answer, e)) {
         return invite_advice_add(ctl, &req, e);
     }
@@ -144,25 +144,25 @@ int changes_add(struct ctl *ctl, const struct invocation *inv, struct buf *answe
 /* Sets the request's `member_id` to the member that already has the new address. This lets a
  * repeated set-address succeed although it names the member by its old address. Returns
  * -RD_ENOT_FOUND if there is no such member. */
-static int find_moved(struct ctl *ctl, const struct command *command, struct admin_request *req)
+static int find_member_at_new_address(struct ctl *ctl, const struct command *command, struct admin_request *req)
 {
     if (!strpbrk(req->text, ".:") || !req->address[0] || strlen(req->address) >= sizeof req->text) {
         return -RD_ENOT_FOUND;
     }
     memcpy(req->text, req->address, strlen(req->address) + 1);
-    return member_word_resolve(ctl, command, req, &req->member_id, &(struct ctl_error){0})
+    return member_resolve_id(ctl, command, req, &req->member_id, &(struct ctl_error){0})
                ? -RD_ENOT_FOUND
                : 0;
 }
 
-int changes_ask(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+int changes_send_for_member(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                 struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill(inv, &req, e);
 
-    code = code ? code : member_word_resolve(ctl, inv->command, &req, &req.member_id, e);
-    code = code == -RD_ENOT_FOUND ? find_moved(ctl, inv->command, &req) : code;
+    code = code ? code : member_resolve_id(ctl, inv->command, &req, &req.member_id, e);
+    code = code == -RD_ENOT_FOUND ? find_member_at_new_address(ctl, inv->command, &req) : code;
     return code ? code : command_ask(ctl, inv->command, &req, answer, e);
 }
 
@@ -170,7 +170,7 @@ int fill_set_address(const struct invocation *inv, struct admin_request *req, st
 {
     int code = fill_member(inv, req, e);
 
-    return code ? code : changes_take_host(inv->args[1], req->address, e);
+    return code ? code : changes_parse_host(inv->args[1], req->address, e);
 }
 
 int fill_member(const struct invocation *inv, struct admin_request *req, struct ctl_error *e)
@@ -193,7 +193,7 @@ static int fill_successor(const struct invocation *inv, struct admin_request *re
         return fill_newcomer(inv, 1, "NEW", req, e);
     }
     /* A name need not be a valid host name. */
-    (void)changes_take_host(word, req->address, &(struct ctl_error){0});
+    (void)changes_parse_host(word, req->address, &(struct ctl_error){0});
     return 0;
 }
 
@@ -202,7 +202,7 @@ int fill_replace_server(const struct invocation *inv, struct admin_request *req,
 {
     int code = fill_id_or_name("OLD", inv->args[0], &req->replaces, req, e);
 
-    req->grace_ms = command_grace(inv);
+    req->grace_ms = command_grace_ms(inv);
     code = code ? code : fill_successor(inv, req, e);
     if (code == 0 && req->member_id && req->replaces == req->member_id) {
         code = ctl_fail(e, -RD_EUSAGE,
@@ -229,11 +229,11 @@ static void put_node(const json_t *object, const char *id_key, const char *name_
 {
     const uint64_t id = answer_number(object, id_key, NONE);
 
-    terminal_safe(out,
+    terminal_put_safe(out,
                   id == NONE ? "node -" : human_node_text(id, answer_text(object, name_key)).text);
 }
 
-static void end_change(const json_t *answer, const char *more, struct buf *out)
+static void put_change_index(const json_t *answer, const char *more, struct buf *out)
 {
     uint64_t index = answer_number(answer, "index", NONE);
 
@@ -257,21 +257,21 @@ void render_member(const struct command_result *r, struct buf *out)
 
     put_node(r->answer, "id", "name", out);
     terminal_printf(out, " is a %s", role ? role : "member");
-    end_change(r->answer, joins ? ", a voter once it has caught up" : "", out);
+    put_change_index(r->answer, joins ? ", a voter once it has caught up" : "", out);
 }
 
 void render_address(const struct command_result *r, struct buf *out)
 {
     put_node(r->answer, "id", "name", out);
     terminal_printf(out, " has the address %s", answer_or_dash(r->answer, "address"));
-    end_change(r->answer, "", out);
+    put_change_index(r->answer, "", out);
 }
 
 void render_removed(const struct command_result *r, struct buf *out)
 {
     put_node(r->answer, "id", "name", out);
     buf_put_str(out, " removed");
-    end_change(r->answer, "", out);
+    put_change_index(r->answer, "", out);
 }
 
 void render_replaced(const struct command_result *r, struct buf *out)
@@ -280,10 +280,10 @@ void render_replaced(const struct command_result *r, struct buf *out)
     buf_put_str(out, " replaces ");
     put_node(r->answer, "removed", "removed_name", out);
     buf_put_str(out, answer_is(r->answer, "role", "learner") ? " as a learner" : "");
-    end_change(r->answer, "", out);
+    put_change_index(r->answer, "", out);
 }
 
-void render_hand_over(const struct command_result *r, struct buf *out)
+void render_handover(const struct command_result *r, struct buf *out)
 {
     uint64_t to = answer_number(r->answer, "to", NONE);
     uint64_t term = answer_number(r->answer, "term", NONE);
@@ -297,7 +297,7 @@ void render_hand_over(const struct command_result *r, struct buf *out)
         terminal_printf(out, "nothing has moved: %s\n", answer_text(r->answer, "reason"));
         return;
     }
-    terminal_safe(out, from == NONE ? "node -" : human_member(from, from_name, are_namesakes).text);
+    terminal_put_safe(out, from == NONE ? "node -" : human_member(from, from_name, are_namesakes).text);
     if (to != NONE && to == from) {
         buf_put_str(out, " leads already\n");
         return;
@@ -305,7 +305,7 @@ void render_hand_over(const struct command_result *r, struct buf *out)
     buf_put_str(out, begun ? " is handing over" : " handed over");
     if (to != NONE) {
         buf_put_str(out, " to ");
-        terminal_safe(out, human_member(to, answer_text(r->answer, "to_name"), are_namesakes).text);
+        terminal_put_safe(out, human_member(to, answer_text(r->answer, "to_name"), are_namesakes).text);
     }
     if (!begun) {
         buf_printf(out, ", term %" PRIu64, term);
@@ -354,7 +354,7 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_
     bool silent = !inv->set[OPT_NO_WAIT] && is_silent(ctl, id);
 
     for (int i = 0; i < SILENT_RETRIES && silent; i++) {
-        (void)wait_again(UINT64_MAX, SILENT_PAUSE_MS);
+        (void)wait_before_retry(UINT64_MAX, SILENT_PAUSE_MS);
         silent = is_silent(ctl, id);
     }
     if (silent) {

@@ -12,7 +12,7 @@ fill_fn fill_step_down; /* copies only the options into the request */
 
 render_fn render_bootstrap;
 render_fn render_member; /* prints the member's new role after add-server, promote or demote */
-render_fn render_address, render_removed, render_replaced, render_hand_over;
+render_fn render_address, render_removed, render_replaced, render_handover;
 
 /* Prints a note if the member of add-server or set-address does not answer, because these changes
  * also succeed for a member that is down. */
@@ -20,16 +20,16 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_
 
 /* Checks that `text` is a HOST:PORT that other members can connect to, and copies it to `out`,
  * which may be `text` itself. Returns 0, or -RD_EUSAGE with the reason in `e`. */
-int changes_take_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
+int changes_parse_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
 
-/* Checks and copies an address like changes_take_address(), but adds the default port if `text` has
+/* Checks and copies an address like changes_parse_address(), but adds the default port if `text` has
  * none. */
-int changes_take_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
+int changes_parse_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
 /* If the request has no `member_id`, asks raftd for the id of the node at the request's address,
  * and stores it there. Returns 0 or a negative code. */
-int changes_identify(struct ctl *ctl, struct admin_request *req, struct ctl_error *e);
-call_fn changes_add;
-call_fn changes_ask; /* resolves the argument MEMBER to an id, and sends the change */
+int changes_fetch_member_id(struct ctl *ctl, struct admin_request *req, struct ctl_error *e);
+call_fn changes_add_server;
+call_fn changes_send_for_member; /* resolves the argument MEMBER to an id, and sends the change */
 /* Prints the `warnings` of raftd's answer. */
 void advise_of_warnings(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 

@@ -127,7 +127,7 @@ static bool is_address_of(const struct sockaddr *address, const struct sockaddr 
     return memcmp(&a6.sin6_addr, &own6.sin6_addr, sizeof a6.sin6_addr) == 0;
 }
 
-bool endpoint_is_here(const struct host_port *a)
+bool endpoint_is_this_host(const struct host_port *a)
 {
     char name[UNITS_HOST_SIZE] = "";
     struct ifaddrs *own = NULL;
@@ -180,7 +180,7 @@ static bool may_be_ipv6(const struct host_port *a)
     return fd >= 0 || is_only_ipv6(a);
 }
 
-struct host_port endpoint_listener(const struct host_port *a)
+struct host_port endpoint_listen_address(const struct host_port *a)
 {
     struct host_port listen = *a;
 
@@ -190,7 +190,7 @@ struct host_port endpoint_listener(const struct host_port *a)
     return listen;
 }
 
-bool endpoint_arrives(const struct host_port *a, const struct host_port *listen)
+bool endpoint_reaches_listener(const struct host_port *a, const struct host_port *listen)
 {
     if (units_is_wildcard(listen)) {
         return is_ipv6(listen) || !is_only_ipv6(a);

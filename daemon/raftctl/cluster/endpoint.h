@@ -22,15 +22,15 @@ enum endpoint_match { ENDPOINT_OTHER, ENDPOINT_SAME, ENDPOINT_UNKNOWN };
 enum endpoint_match endpoint_resolves_to(const char *word, const char *address);
 
 /* Returns true if `a` is an address or a name of this host. */
-bool endpoint_is_here(const struct host_port *a);
+bool endpoint_is_this_host(const struct host_port *a);
 
 /* Returns the listen address for a node that advertises `a`: `a` itself if it is a loopback
  * address, otherwise the wildcard of its address family. A host name gets [::], which also accepts
  * IPv4, if this host has IPv6. */
-struct host_port endpoint_listener(const struct host_port *a);
+struct host_port endpoint_listen_address(const struct host_port *a);
 
 /* Returns true if connections to `a` can reach a node that listens on `listen`. The ports are not
  * compared. */
-bool endpoint_arrives(const struct host_port *a, const struct host_port *listen);
+bool endpoint_reaches_listener(const struct host_port *a, const struct host_port *listen);
 
 #endif

@@ -15,6 +15,6 @@ int holder_fail_as_last_resort(const json_t *holder, struct ctl_error *e);
 
 /* Prints a note if a write without --force has removed the holder of a lock. Only raftd 0.9.0 allows
  * that. */
-void holders_advise(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+void holders_advise_if_removed(struct ctl *ctl, const struct invocation *inv, const json_t *answer);
 
 #endif

@@ -16,7 +16,7 @@ int fill_lock_state(const struct invocation *inv, struct admin_request *req, str
     return lock_name_read(inv->text[OPT_LOCK], &req->key, e);
 }
 
-int lock_state_check(const struct invocation *inv, struct ctl_error *e)
+int lock_state_check_name(const struct invocation *inv, struct ctl_error *e)
 {
     struct admin_request req = {.id = 0};
     int code = fill_lock_state(inv, &req, e);
@@ -51,7 +51,7 @@ void lock_state_put(const json_t *answer, struct buf *out)
     const char *name = answer_text(answer, "member_name");
 
     if (!answer_number(answer, "fence", 0)) {
-        terminal_safe(out, answer_or_dash(answer, "reason"));
+        terminal_put_safe(out, answer_or_dash(answer, "reason"));
         return;
     }
     (void)answer_escaped(answer, "value", out);
@@ -66,7 +66,7 @@ void lock_state_put(const json_t *answer, struct buf *out)
         terminal_printf(out, ", %s", answer_or_dash(answer, "state"));
     }
     buf_put_str(out, json_object_get(answer, "paused") ? ", paused" : "");
-    buf_put_str(out, answer_says(answer, "down") ? ", down" : "");
+    buf_put_str(out, answer_is_true(answer, "down") ? ", down" : "");
 }
 
 int lock_state_require_holder(const json_t *answer, struct ctl_error *e)

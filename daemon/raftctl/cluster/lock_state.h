@@ -10,7 +10,7 @@ fill_fn fill_lock_state; /* turns the request into `lock-state` if --lock is giv
 
 /* Validates the lock name of --lock, if that option is given. Returns 0, or a negative code with
  * `e` filled in. */
-int lock_state_check(const struct invocation *inv, struct ctl_error *e);
+int lock_state_check_name(const struct invocation *inv, struct ctl_error *e);
 /* Subscribes on ctl->client to the state changes of `lock`, or of the leader if `lock` is NULL.
  * `*id` gets the request's id. If `is_sidecar` is false, raftd serves the stream even when it has
  * reached its limit of sidecars. */

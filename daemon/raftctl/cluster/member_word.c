@@ -26,7 +26,7 @@ struct member_search {
 
 typedef enum endpoint_match matcher(const char *word, const struct member_view *m);
 
-static enum endpoint_match by_name(const char *word, const struct member_view *m)
+static enum endpoint_match match_by_name(const char *word, const struct member_view *m)
 {
     if (!m->name) {
         return endpoint_is_numeric(word) ? ENDPOINT_OTHER : ENDPOINT_UNKNOWN;
@@ -34,7 +34,7 @@ static enum endpoint_match by_name(const char *word, const struct member_view *m
     return strcmp(m->name, word) == 0 ? ENDPOINT_SAME : ENDPOINT_OTHER;
 }
 
-static enum endpoint_match by_address(const char *word, const struct member_view *m)
+static enum endpoint_match match_by_address(const char *word, const struct member_view *m)
 {
     return m->address && units_is_spelling_of(word, m->address) ? ENDPOINT_SAME : ENDPOINT_OTHER;
 }
@@ -42,7 +42,7 @@ static enum endpoint_match by_address(const char *word, const struct member_view
 /* Compares `word` with the member's address by resolving both in DNS. A word without '.' or ':' is
  * not resolved: it is the name of a member, which may have been removed, and its DNS name may now
  * belong to the replacement. */
-static enum endpoint_match by_resolver(const char *word, const struct member_view *m)
+static enum endpoint_match match_by_dns(const char *word, const struct member_view *m)
 {
     return m->address && strpbrk(word, ".:") ? endpoint_resolves_to(word, m->address)
                                              : ENDPOINT_OTHER;
@@ -84,7 +84,7 @@ static bool resembles(const char *word, const struct member_view *m)
 
 /* Adds the members that `matches` accepts to `s->found`, unless an earlier comparison has already
  * found some. */
-static void collect(struct member_search *s, matcher *matches)
+static void collect_matches(struct member_search *s, matcher *matches)
 {
     const uint32_t count = s->count ? 0 : s->view.count;
 
@@ -101,10 +101,10 @@ static void collect(struct member_search *s, matcher *matches)
 
 /* If several members match, drops the one that has the request's new `address`. The new host of a
  * replacement often has the name of the old one. */
-static void pass_newcomer(struct member_search *s, const char *address)
+static void drop_newcomer_match(struct member_search *s, const char *address)
 {
     for (uint32_t i = 0; i < s->count && s->count > 1; i++) {
-        if (by_address(address, s->found[i]) == ENDPOINT_SAME) {
+        if (match_by_address(address, s->found[i]) == ENDPOINT_SAME) {
             s->found[i] = s->found[--s->count];
         }
     }
@@ -112,7 +112,7 @@ static void pass_newcomer(struct member_search *s, const char *address)
 
 /* ---- Asking ---- */
 
-static json_t *ask(const struct member_search *s, struct admin_request req, struct ctl_error *e)
+static json_t *send_request(const struct member_search *s, struct admin_request req, struct ctl_error *e)
 {
     req.timeout_ms = s->req->timeout_ms;
     return command_ask_json(s->ctl, s->command, &req, e);
@@ -123,10 +123,10 @@ static json_t *ask(const struct member_search *s, struct admin_request req, stru
  * delay a handover. */
 static int fetch_and_match(struct member_search *s, struct admin_request req, struct ctl_error *e)
 {
-    cluster_view_take(&s->view, ask(s, req, e));
+    cluster_view_set(&s->view, send_request(s, req, e));
     s->unknown = NULL;
-    collect(s, by_name);
-    collect(s, by_address);
+    collect_matches(s, match_by_name);
+    collect_matches(s, match_by_address);
     return s->view.status ? 0 : e->code;
 }
 
@@ -146,7 +146,7 @@ static int match_after_fresh_read(struct member_search *s, struct ctl_error *e)
     struct ctl_error unread = {0};
 
     json_decref(
-        ask(s, (struct admin_request){.command = "list", .limit = 1, .keys_only = true}, &unread));
+        send_request(s, (struct admin_request){.command = "list", .limit = 1, .keys_only = true}, &unread));
     if (fetch_and_match(s, (struct admin_request){.command = "status"}, e)) {
         return e->code;
     }
@@ -154,7 +154,7 @@ static int match_after_fresh_read(struct member_search *s, struct ctl_error *e)
         s->unknown = NULL;
         return 0;
     }
-    collect(s, by_resolver);
+    collect_matches(s, match_by_dns);
     if (s->count || !unread.code) {
         return 0;
     }
@@ -163,7 +163,7 @@ static int match_after_fresh_read(struct member_search *s, struct ctl_error *e)
                     e->message);
 }
 
-static int refuse(const struct member_search *s, struct ctl_error *e)
+static int fail_unresolved(const struct member_search *s, struct ctl_error *e)
 {
     const char *word = s->req->text;
 
@@ -195,7 +195,7 @@ static int refuse(const struct member_search *s, struct ctl_error *e)
                     "no member has the name '%s', or that address: see raftctl members", word);
 }
 
-int member_word_resolve(struct ctl *ctl, const struct command *command, struct admin_request *req,
+int member_resolve_id(struct ctl *ctl, const struct command *command, struct admin_request *req,
                         uint32_t *id, struct ctl_error *e)
 {
     struct member_search s = {.ctl = ctl, .command = command, .req = req};
@@ -206,14 +206,14 @@ int member_word_resolve(struct ctl *ctl, const struct command *command, struct a
     int code = fetch_and_match(&s, (struct admin_request){.command = "members"}, e);
     code = code || s.count ? code : match_after_fresh_read(&s, e);
     if (id == &req->replaces) {
-        pass_newcomer(&s, req->address);
+        drop_newcomer_match(&s, req->address);
     }
     if (code == 0 && s.count == 1) {
         *id = s.found[0]->id;
         req->text[0] = 0;
     } else if (code == 0) {
-        code = refuse(&s, e);
+        code = fail_unresolved(&s, e);
     }
-    cluster_view_take(&s.view, NULL);
+    cluster_view_set(&s.view, NULL);
     return code;
 }

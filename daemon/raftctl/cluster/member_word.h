@@ -9,7 +9,7 @@
  * field of the request. Does nothing if `*id` is already set. Returns 0, -RD_ENOT_FOUND if the
  * cluster certainly has no such member, or another code if that is uncertain or several members
  * match. */
-int member_word_resolve(struct ctl *ctl, const struct command *command, struct admin_request *req,
+int member_resolve_id(struct ctl *ctl, const struct command *command, struct admin_request *req,
                         uint32_t *id, struct ctl_error *e);
 
 #endif

@@ -18,7 +18,7 @@
 
 enum {
     POLL_MS_MAX = 50,
-    RETURN_MS = 3000, /* time for the standbys to learn that the pause has ended */
+    STANDBY_RETURN_MS = 3000, /* time for the standbys to learn that the pause has ended */
     HOLDERS_MAX = 4,  /* `resume` waits for at most this many successive holders */
 };
 
@@ -41,17 +41,17 @@ static uint64_t fence_of(const json_t *lock)
     return answer_number(lock, "fence", 0);
 }
 
-static bool is_under_way(const json_t *lock)
+static bool is_stopping_or_starting(const json_t *lock)
 {
-    return !answer_says(lock, "stuck") &&
-           (answer_says(lock, "stopping") || (answer_says(lock, "starting") && !is_paused(lock)));
+    return !answer_is_true(lock, "stuck") &&
+           (answer_is_true(lock, "stopping") || (answer_is_true(lock, "starting") && !is_paused(lock)));
 }
 
 static const char *what_is_awaited(const json_t *lock, struct buf *out)
 {
     const bool stops =
-        answer_says(lock, "stopping") || answer_says(lock, "stuck") ||
-        answer_says(lock, "evicted") ||
+        answer_is_true(lock, "stopping") || answer_is_true(lock, "stuck") ||
+        answer_is_true(lock, "evicted") ||
         (is_paused(lock) && !answer_number(json_object_get(lock, "paused"), "member", 0));
 
     if (!fence_of(lock)) {
@@ -69,24 +69,24 @@ static const char *what_is_awaited(const json_t *lock, struct buf *out)
  * time to start, and may never become ready. */
 static bool is_failing(const json_t *lock)
 {
-    return answer_says(lock, "failing") && !is_paused(lock);
+    return answer_is_true(lock, "failing") && !is_paused(lock);
 }
 
 /* Returns true if the lock has settled, so that the wait can end. A free lock, or one with hosts
- * outside its queue, gets RETURN_MS first: a standby that has just lost its place has no status
+ * outside its queue, gets STANDBY_RETURN_MS first: a standby that has just lost its place has no status
  * record yet, so the lock may only seem unwanted. */
 static bool is_done(const struct pause_wait *w)
 {
-    return answer_says(w->lock, "settled") &&
+    return answer_is_true(w->lock, "settled") &&
            (is_paused(w->lock) || (fence_of(w->lock) && !answer_number(w->lock, "outside", 0)) ||
-            mono_now_ms() >= w->began + RETURN_MS);
+            mono_now_ms() >= w->began + STANDBY_RETURN_MS);
 }
 
 static int poll_lock(struct pause_wait *w, struct ctl_error *e)
 {
     struct command question = *w->inv->command;
 
-    question.unanswered = NULL;
+    question.advice_if_unanswered = NULL;
     json_t *now = command_ask_json(w->ctl, &question, &w->request, e);
     if (!now) {
         return e->code;
@@ -97,7 +97,7 @@ static int poll_lock(struct pause_wait *w, struct ctl_error *e)
     return 0;
 }
 
-static int give_up(const struct pause_wait *w, struct ctl_error *e)
+static int fail_wait(const struct pause_wait *w, struct ctl_error *e)
 {
     const char *state = is_paused(w->lock) ? "The lock is paused" : "The pause has ended";
     struct buf text = BUF_INIT;
@@ -134,26 +134,26 @@ static int await_settled(struct pause_wait *w, struct ctl_error *e)
         struct buf text = BUF_INIT;
 
         if (mono_now_ms() >= deadline || w->holders > HOLDERS_MAX) {
-            return answer_says(w->lock, "settled") ? 0 : give_up(w, e);
+            return answer_is_true(w->lock, "settled") ? 0 : fail_wait(w, e);
         }
-        if (waited >= RETURN_MS && !has_printed) {
+        if (waited >= STANDBY_RETURN_MS && !has_printed) {
             ctl_note(w->ctl, "waiting until %s", what_is_awaited(w->lock, &text));
             has_printed = true;
         }
         buf_done(&text);
-        (void)wait_again(deadline, min_u64(1 + waited / 10, POLL_MS_MAX));
+        (void)wait_before_retry(deadline, min_u64(1 + waited / 10, POLL_MS_MAX));
         const int code = poll_lock(w, e);
-        if (code && !ctl_may_pass(code)) {
+        if (code && !ctl_is_transient(code)) {
             return code;
         }
-        deadline = !code && has_no_timeout && is_under_way(w->lock) ? ctl_deadline(limit_ms) : deadline;
+        deadline = !code && has_no_timeout && is_stopping_or_starting(w->lock) ? ctl_deadline(limit_ms) : deadline;
     }
     return 0;
 }
 
 /* Sends the pause or resume request, and keeps the answer in `w->lock`. Then makes the request
  * conditional on the answer's revision, so that poll_lock() can repeat it without changing anything. */
-static int change(struct pause_wait *w, bool force, struct ctl_error *e)
+static int send_change(struct pause_wait *w, bool force, struct ctl_error *e)
 {
     w->request.force = force;
     w->request.if_revision_set = false;
@@ -169,7 +169,7 @@ static int change(struct pause_wait *w, bool force, struct ctl_error *e)
 
 static int change_and_await(struct pause_wait *w, bool force, struct ctl_error *e)
 {
-    if (change(w, force, e)) {
+    if (send_change(w, force, e)) {
         return e->code;
     }
     const uint64_t fence = fence_of(w->lock), member = answer_number(w->lock, "member", 0);
@@ -183,18 +183,18 @@ static int change_and_await(struct pause_wait *w, bool force, struct ctl_error *
 
 /* Waits until a holder on the member where the lock is paused has confirmed the pause, or until the
  * time for that has run out. */
-static int await_first(struct pause_wait *w, struct ctl_error *e)
+static int await_pause_confirmed(struct pause_wait *w, struct ctl_error *e)
 {
-    const uint64_t limit_ms = max_u64(command_timeout(w->ctl, w->inv), RETURN_MS);
+    const uint64_t limit_ms = max_u64(command_timeout(w->ctl, w->inv), STANDBY_RETURN_MS);
     mono_ms deadline = ctl_deadline(limit_ms);
 
-    while (answer_says(w->lock, "expected") && !(fence_of(w->lock) && is_done(w)) &&
-           wait_again(deadline, POLL_MS_MAX)) {
+    while (answer_is_true(w->lock, "expected") && !(fence_of(w->lock) && is_done(w)) &&
+           wait_before_retry(deadline, POLL_MS_MAX)) {
         const int code = poll_lock(w, e);
-        if (code && !ctl_may_pass(code)) {
+        if (code && !ctl_is_transient(code)) {
             return code;
         }
-        if (!code && !w->inv->set[OPT_TIMEOUT] && is_under_way(w->lock)) {
+        if (!code && !w->inv->set[OPT_TIMEOUT] && is_stopping_or_starting(w->lock)) {
             deadline = ctl_deadline(limit_ms);
         }
     }
@@ -212,7 +212,7 @@ static int check_move(const struct pause_wait *w, const json_t *before, struct c
     struct buf name = BUF_INIT, next = BUF_INIT;
     int code = 0;
 
-    const bool has_moved = fence_of(w->lock) && !answer_says(w->lock, "follows_leader") &&
+    const bool has_moved = fence_of(w->lock) && !answer_is_true(w->lock, "follows_leader") &&
                            holder_put_member(first, &name) &&
                            answer_number(first, "member", 0) != answer_number(w->lock, "member", 0);
     if (has_moved && fence_of(before)) {
@@ -235,7 +235,7 @@ static int check_move(const struct pause_wait *w, const json_t *before, struct c
 
 static int resume(struct pause_wait *w, struct ctl_error *e)
 {
-    if (change(w, true, e) || await_first(w, e)) {
+    if (send_change(w, true, e) || await_pause_confirmed(w, e)) {
         return e->code;
     }
     if (!is_paused(w->lock)) {

@@ -15,7 +15,7 @@ int plugin_put(const json_t *status, uint64_t tolerates, struct buf *out);
 
 /* Returns true if the command line has --plugin and the command takes that option. Works on the raw
  * arguments, so that it also recognizes a command line with errors. */
-bool plugin_is_meant(const struct command *command /* or NULL */, char *const *argv);
+bool plugin_is_requested(const struct command *command /* or NULL */, char *const *argv);
 /* Prints an error in the format of a monitoring plugin, and returns the plugin's exit status. */
 int plugin_fail(const struct ctl_error *why);
 

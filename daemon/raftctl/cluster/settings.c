@@ -44,7 +44,7 @@ static void put_keys(struct buf *out, const char *title, const json_t *keys)
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const char *key = json_string_value(json_array_get(keys, i));
         buf_put_str(out, i ? ", " : title);
-        terminal_safe(out, key ? key : "-");
+        terminal_put_safe(out, key ? key : "-");
     }
     if (json_array_size(keys)) {
         buf_put_u8(out, '\n');
@@ -107,7 +107,7 @@ static bool awaits_hello(const json_t *status, uint64_t id)
 
 /* Prints raftd's warnings about settings that differ between the members. It first waits briefly
  * for the new member's hello, because a follower connects to that member only after the change. */
-void advise_of_differences(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+void advise_of_different_settings(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
     const uint64_t id = answer_number(answer, "added", answer_number(answer, "id", 0));
     const mono_ms until = ctl_deadline(HELLO_MS);
@@ -117,7 +117,7 @@ void advise_of_differences(struct ctl *ctl, const struct invocation *inv, const 
     do {
         json_decref(status);
         status = command_query(ctl, "status", (struct admin_request){0}, &ignored);
-    } while (awaits_hello(status, id) && wait_again(until, POLL_MS));
+    } while (awaits_hello(status, id) && wait_before_retry(until, POLL_MS));
     ANSWER_FOREACH (text, json_object_get(json_object_get(status, "health"), "differences")) {
         if (json_is_string(text)) {
             command_warn(ctl, inv->command, json_string_value(text));
@@ -129,6 +129,6 @@ void advise_of_differences(struct ctl *ctl, const struct invocation *inv, const 
 void advise_of_newcomer(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
 {
     advise_if_silent(ctl, inv, answer);
-    advise_of_differences(ctl, inv, answer);
+    advise_of_different_settings(ctl, inv, answer);
     advise_of_sites(ctl, inv, answer);
 }

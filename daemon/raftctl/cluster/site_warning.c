@@ -29,9 +29,9 @@ void site_warning_put(const struct cluster_view *v, struct voter_change change, 
         sites_add(&after, newcomer ? newcomer->site : NULL);
     }
     for (uint32_t i = 0; i < after.count; i++) {
-        if (sites_need_first(&after, i) && !sites_need(&before, after.of_voters[i])) {
+        if (sites_is_first_of_critical(&after, i) && !sites_is_critical(&before, after.of_voters[i])) {
             buf_put_str(out, out->size == begin ? "after this change, " : "; ");
-            sites_put_need(&after, after.of_voters[i], out);
+            sites_describe_critical(&after, after.of_voters[i], out);
         }
     }
     buf_put_str(out, out->size == begin ? "" : ". Keep fewer than half of the voters at each site");
@@ -46,7 +46,7 @@ void advise_of_sites(struct ctl *ctl, const struct invocation *inv, const json_t
     if (inv->set[OPT_LEARNER]) {
         return;
     }
-    cluster_view_take(&v,
+    cluster_view_set(&v,
                       command_query(ctl, "members", (struct admin_request){.timeout_ms = ASK_MS},
                                     &(struct ctl_error){0}));
     site_warning_put(&v, change, &text);
@@ -54,5 +54,5 @@ void advise_of_sites(struct ctl *ctl, const struct invocation *inv, const json_t
         command_warn(ctl, inv->command, buf_str(&text));
     }
     buf_done(&text);
-    cluster_view_take(&v, NULL);
+    cluster_view_set(&v, NULL);
 }

@@ -28,9 +28,9 @@ json_t *status_sort_members(const json_t *members);
 
 /* Appends a line for each member that is not connected or has not joined, with the reason. These
  * sentences are too long for the table. */
-void status_put_troubles(const json_t *members, struct buf *out);
+void status_put_connection_errors(const json_t *members, struct buf *out);
 
-/* The columns of the table that status_members() fills. The caller passes an empty table, and
+/* The columns of the table that status_fill_member_table() fills. The caller passes an empty table, and
  * chooses which columns a narrow terminal may drop. */
 enum {
     MEMBER_NAME = 1,
@@ -43,6 +43,6 @@ enum {
     MEMBER_DISK,
     MEMBER_VERSION,
 };
-void status_members(const json_t *status, const json_t *members, struct table *t);
+void status_fill_member_table(const json_t *status, const json_t *members, struct table *t);
 
 #endif

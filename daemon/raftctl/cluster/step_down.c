@@ -24,7 +24,7 @@ enum { POLL_MS_MAX = 50 };
 
 /* ---- Holders, as raftd reports them. NULL means that the lock is free ---- */
 
-static bool is_same(const json_t *a, const json_t *b)
+static bool is_same_holder(const json_t *a, const json_t *b)
 {
     return json_equal(json_object_get(a, "fence"), json_object_get(b, "fence")) &&
            json_equal(json_object_get(a, "lease"), json_object_get(b, "lease"));
@@ -41,7 +41,7 @@ static void put_holder(const json_t *holder, struct buf *out)
 
 /* Appends the name of the holder's member, or the holder's value and fencing token if the member is
  * unknown. Returns the text of `out`. */
-static const char *place_of(const json_t *holder, struct buf *out)
+static const char *put_holder_location(const json_t *holder, struct buf *out)
 {
     if (!holder_put_member(holder, out)) {
         put_holder(holder, out);
@@ -64,15 +64,15 @@ struct holder_wait {
 
 static bool has_left(const struct holder_wait *w)
 {
-    return !is_same(w->now, w->previous) || is_same(w->previous, w->chosen);
+    return !is_same_holder(w->now, w->previous) || is_same_holder(w->previous, w->chosen);
 }
 
 /* Returns true if the chosen candidate holds the lock and is still starting. A holder whose check
  * fails does not count, because it has used up its time and may never become ready. */
 static bool is_starting(const struct holder_wait *w)
 {
-    return is_same(w->now, w->chosen) && json_object_get(w->now, "starting") &&
-           !answer_says(w->now, "failing");
+    return is_same_holder(w->now, w->chosen) && json_object_get(w->now, "starting") &&
+           !answer_is_true(w->now, "failing");
 }
 
 static int poll_holder(struct holder_wait *w, struct ctl_error *e)
@@ -91,11 +91,11 @@ static const char *what_is_awaited(const struct holder_wait *w, struct buf *out)
 {
     if (has_left(w)) {
         buf_put_str(out, "the new holder on ");
-        (void)place_of(w->chosen, out);
+        (void)put_holder_location(w->chosen, out);
         buf_put_str(out, " reports that its program is ready");
     } else if (w->chosen) {
         buf_put_str(out, "the program on ");
-        (void)place_of(w->previous, out);
+        (void)put_holder_location(w->previous, out);
         buf_put_str(out, " has stopped");
     } else {
         put_holder(w->previous, out);
@@ -118,7 +118,7 @@ static void print_wait_phase(const struct holder_wait *w, struct buf *printed)
     *printed = text;
 }
 
-static int give_up(const struct holder_wait *w, struct ctl_error *e)
+static int fail_with_timeout(const struct holder_wait *w, struct ctl_error *e)
 {
     struct human_text waited = human_duration_text(w->limit_ms);
     struct buf text = BUF_INIT;
@@ -146,17 +146,17 @@ static int poll_until_moved(struct holder_wait *w, struct buf *printed, struct c
         int code = poll_holder(w, e);
         uint64_t waited = mono_now_ms() - w->began;
 
-        if (code ? !ctl_may_pass(code) : has_left(w) && !is_starting(w)) {
+        if (code ? !ctl_is_transient(code) : has_left(w) && !is_starting(w)) {
             return code;
         }
         deadline = code == 0 && w->answers_extend_limit ? ctl_deadline(w->limit_ms) : deadline;
         if (mono_now_ms() >= deadline) {
-            return give_up(w, e);
+            return fail_with_timeout(w, e);
         }
-        if (waited >= PROGRESS_CALM_MS) {
+        if (waited >= PROGRESS_DELAY_MS) {
             print_wait_phase(w, printed);
         }
-        (void)wait_again(deadline, min_u64(1 + waited / 10, POLL_MS_MAX));
+        (void)wait_before_retry(deadline, min_u64(1 + waited / 10, POLL_MS_MAX));
     }
 }
 
@@ -164,7 +164,7 @@ static int poll_until_moved(struct holder_wait *w, struct buf *printed, struct c
  * --timeout, the limit includes two TTLs, because a new leader may restart the lease. A holder that
  * was asked to step down renews its lease while it stops, so only its own --grace limits that
  * wait. */
-static int await_next(struct holder_wait *w, const struct invocation *inv, struct ctl_error *e)
+static int await_next_holder(struct holder_wait *w, const struct invocation *inv, struct ctl_error *e)
 {
     struct buf printed = BUF_INIT;
 
@@ -189,7 +189,7 @@ int evict_holder(struct ctl *ctl, const struct invocation *inv, struct buf *answ
 
     code = evicted ? 0 : e->code;
     if (code == 0 && !inv->set[OPT_NO_WAIT]) {
-        code = await_next(&w, inv, e);
+        code = await_next_holder(&w, inv, e);
         (void)json_object_set(evicted, "next", w.now ? w.now : json_null());
     }
     ctl_put_new_json(evicted, answer);
@@ -229,7 +229,7 @@ bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct b
 
     ANSWER_FOREACH (change, json_object_get(history, "changes")) {
         if (answer_number(change, "previous", 0) == member) {
-            was_killed = answer_says(change, "killed");
+            was_killed = answer_is_true(change, "killed");
         }
     }
     if (was_killed) {
@@ -248,7 +248,7 @@ bool move_warn_if_killed(struct ctl *ctl, const struct invocation *inv, struct b
 /* Fills `e` with the error that the chosen candidate does not hold the lock after the move, and
  * returns the code. Its program may have failed at once, or another move may have chosen a
  * different candidate. */
-static int missed_chosen(const struct holder_wait *w, struct ctl_error *e)
+static int fail_chosen_not_holder(const struct holder_wait *w, struct ctl_error *e)
 {
     struct buf chosen = BUF_INIT, now = BUF_INIT;
 
@@ -256,8 +256,8 @@ static int missed_chosen(const struct holder_wait *w, struct ctl_error *e)
         e, -RD_ETRANSFER_FAILED,
         "the holder has stepped down, but the program on %s has ended before it was ready, or "
         "was passed over: %s%s. raftctl history --lock has the reason",
-        place_of(w->chosen, &chosen), w->now ? "the lock is held on " : "the lock is free",
-        w->now ? place_of(w->now, &now) : "");
+        put_holder_location(w->chosen, &chosen), w->now ? "the lock is held on " : "the lock is free",
+        w->now ? put_holder_location(w->now, &now) : "");
     buf_done(&chosen);
     buf_done(&now);
     return e->code;
@@ -268,22 +268,22 @@ static int await_chosen(struct holder_wait *w, const struct invocation *inv, jso
 {
     w->previous = json_object_get(move, "from");
     w->chosen = json_object_get(move, "to");
-    int code = w->chosen ? await_next(w, inv, e) : command_unreadable(w->ctl, e);
+    int code = w->chosen ? await_next_holder(w, inv, e) : command_fail_unreadable(w->ctl, e);
 
-    if (code == 0 && !is_same(w->previous, w->chosen) &&
+    if (code == 0 && !is_same_holder(w->previous, w->chosen) &&
         move_warn_if_killed(w->ctl, inv, w->name, answer_number(w->previous, "member", 0))) {
         (void)json_object_set_new(move, "killed", json_true());
     }
-    if (code == 0 && !is_same(w->now, w->chosen)) {
-        code = missed_chosen(w, e);
+    if (code == 0 && !is_same_holder(w->now, w->chosen)) {
+        code = fail_chosen_not_holder(w, e);
     }
-    if (code == 0 && answer_says(w->now, "failing")) {
+    if (code == 0 && answer_is_true(w->now, "failing")) {
         code = holder_fail_as_last_resort(w->now, e);
     }
     if (code == 0) {
         (void)json_object_update(json_object_get(move, "to"), w->now);
         (void)json_object_del(json_object_get(move, "to"), "starting");
-        (void)json_object_set_new(move, "took_ms", ctl_number(mono_now_ms() - w->began));
+        (void)json_object_set_new(move, "took_ms", ctl_json_number(mono_now_ms() - w->began));
     }
     json_decref(w->now);
     return code;
@@ -296,7 +296,7 @@ static int move_lock(struct ctl *ctl, const struct invocation *inv, struct admin
     struct holder_wait w = {.ctl = ctl, .began = mono_now_ms()};
     int code = lock_name_read(inv->text[OPT_LOCK], &req->key, e);
 
-    command.unanswered = "The lock may or may not move: see raftctl holder";
+    command.advice_if_unanswered = "The lock may or may not move: see raftctl holder";
     (void)snprintf(req->command, sizeof req->command, "move-lock");
     req->fence_set = inv->set[OPT_FENCE];
     req->fence = inv->number[OPT_FENCE];
@@ -322,7 +322,7 @@ static const char *reason_to_stay(const struct invocation *inv, const json_t *st
     }
     ANSWER_FOREACH (m, json_object_get(status, "members")) {
         if (inv->set[OPT_UNLESS_EXEC] && answer_number(m, "id", 0) == self &&
-            answer_says(m, "exec")) {
+            answer_is_true(m, "exec")) {
             return "a raftctl exec is connected to this node";
         }
     }
@@ -352,7 +352,7 @@ static int move_leadership(struct ctl *ctl, const struct invocation *inv, struct
     return command_ask(ctl, inv->command, req, answer, e);
 }
 
-int hand_over_role(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+int handover_leadership_or_lock(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
                    struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
@@ -365,7 +365,7 @@ int hand_over_role(struct ctl *ctl, const struct invocation *inv, struct buf *an
     } else if (code == 0 && inv->set[OPT_FENCE] && !inv->set[OPT_LOCK]) {
         code = ctl_fail(e, -RD_EUSAGE, "--fence names the holder of a lock, so it needs --lock");
     }
-    code = code ? code : member_word_resolve(ctl, inv->command, &req, &req.member_id, e);
+    code = code ? code : member_resolve_id(ctl, inv->command, &req, &req.member_id, e);
     if (code == 0) {
         code = (inv->set[OPT_LOCK] ? move_lock : move_leadership)(ctl, inv, &req, answer, e);
     }
@@ -379,20 +379,20 @@ void render_move(const struct command_result *r, struct buf *out)
     const json_t *took = json_object_get(r->answer, "took_ms");
 
     if (!r->inv->set[OPT_LOCK]) {
-        render_hand_over(r, out);
+        render_handover(r, out);
         return;
     }
     terminal_escaped(out, r->inv->text[OPT_LOCK], strlen(r->inv->text[OPT_LOCK]));
-    if (is_same(from, to)) {
+    if (is_same_holder(from, to)) {
         buf_put_str(out, " is held on ");
-        (void)place_of(to, out);
+        (void)put_holder_location(to, out);
         buf_put_str(out, " already\n");
         return;
     }
     buf_put_str(out, took ? " moved from " : " is moving from ");
-    (void)place_of(from, out);
+    (void)put_holder_location(from, out);
     buf_put_str(out, " to ");
-    (void)place_of(to, out);
+    (void)put_holder_location(to, out);
     if (took) {
         buf_printf(out, " in %s, fence %" PRIu64,
                    human_duration_text((uint64_t)json_integer_value(took)).text,

@@ -21,7 +21,7 @@ int version_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
                          &out);
     } else {
         buf_printf(&out, "raftctl " RAFTD_VERSION "%s", running ? "\nraftd " : "");
-        terminal_safe(&out, running ? running : "");
+        terminal_put_safe(&out, running ? running : "");
     }
     int code = ctl_print_line(&out, e);
     if (!status) {

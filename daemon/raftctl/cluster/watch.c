@@ -44,7 +44,7 @@ int watch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     uint64_t deadline = ctl_deadline(ctl->timeout_ms + CTL_GRACE_MS);
     struct admin_reply reply;
     uint64_t id;
-    int code = lock_state_check(inv, e);
+    int code = lock_state_check_name(inv, e);
 
     code = code ? code : client_open(ctl->socket, ctl_deadline(ctl->timeout_ms), &ctl->client, e);
     code = code ? code : lock_state_watch(ctl, inv->text[OPT_LOCK], true, &id, e);
@@ -53,7 +53,7 @@ int watch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e
     }
     while (code == 0 && (code = client_receive(ctl->client, deadline, &reply, e)) == 0) {
         if (reply.code) {
-            code = command_refused(inv->command, &reply, e);
+            code = command_fail_refused(inv->command, &reply, e);
         } else if (reply.json) {
             code = print_change(ctl, &reply, e);
         }
@@ -84,7 +84,7 @@ static bool is_voter(const json_t *change)
 static bool leads(const json_t *change)
 {
     if (json_is_boolean(json_object_get(change, "is_leader"))) {
-        return answer_says(change, "is_leader") && !answer_is(change, "state", "handing_over");
+        return answer_is_true(change, "is_leader") && !answer_is(change, "state", "handing_over");
     }
     return answer_is(change, "state", "leader") &&
            answer_number(change, "lease_remaining_ms", 0) > 0;
@@ -98,7 +98,7 @@ bool wait_is_met(enum wait_for what, const json_t *change)
     return what == WAIT_LEADER ? leads(change) : what == WAIT_VOTER && is_voter(change);
 }
 
-uint64_t wait_target(const json_t *status)
+uint64_t wait_target_index(const json_t *status)
 {
     uint64_t self = answer_number(json_object_get(status, "node"), "id", 0);
     uint64_t target = answer_number(status, "commit_index", 0);
@@ -129,15 +129,15 @@ struct condition_wait {
     char last[1024];     /* the last state of this node, as text */
     uint32_t leader;     /* the leader in that state; 0 if none */
     struct progress_line progress;
-    struct buf words; /* progress to print on stderr */
+    struct buf progress_text; /* progress to print on stderr */
     bool met;
     bool refused;             /* permission was refused once */
-    struct ctl_error absence; /* why raftd is unreachable; code 0 if it has answered since */
+    struct ctl_error connection_error; /* why raftd is unreachable; code 0 if it has answered since */
 };
 
 /* Shows on a terminal what the command waits for. `answers` is false if raftd is unreachable. The
  * line is overwritten, so it has to be shorter than the terminal's width. */
-static void show(struct condition_wait *w, bool answers)
+static void show_progress(struct condition_wait *w, bool answers)
 {
     char words[80] = "waiting for raftd, which does not answer (systemctl status raftd) ...";
 
@@ -145,22 +145,22 @@ static void show(struct condition_wait *w, bool answers)
         (void)snprintf(words, sizeof words, "waiting for %s (see raftctl %s) ...",
                        ctl_options[OPT_FOR].choices[w->what], w->lock ? "locks" : "status");
     }
-    progress_await(&w->progress, words);
-    progress_tick(&w->progress, mono_now_ms(), &w->words);
-    ctl_say(&w->words);
+    progress_set_waiting_text(&w->progress, words);
+    progress_tick(&w->progress, mono_now_ms(), &w->progress_text);
+    ctl_print_stderr(&w->progress_text);
 }
 
-static void remember(struct condition_wait *w, const json_t *answer)
+static void remember_state(struct condition_wait *w, const json_t *answer)
 {
     struct buf line = BUF_INIT;
 
-    render_where(answer, &line);
+    state_put_summary(answer, &line);
     w->leader = (uint32_t)answer_number(json_object_get(answer, "leader"), "id", 0);
     (void)snprintf(w->last, sizeof w->last, "%s", buf_str(&line));
     buf_done(&line);
 }
 
-static void take_status(struct condition_wait *w, const json_t *status)
+static void handle_status(struct condition_wait *w, const json_t *status)
 {
     w->status_open = false;
     w->status_due = mono_now_ms() + STATUS_EVERY_MS;
@@ -168,10 +168,10 @@ static void take_status(struct condition_wait *w, const json_t *status)
         return;
     }
     if (w->target == 0) {
-        w->target = wait_target(status);
+        w->target = wait_target_index(status);
     }
     w->met = w->target && answer_number(status, "applied_index", 0) >= w->target;
-    remember(w, status);
+    remember_state(w, status);
     if (w->target && !w->met) {
         size_t used = strlen(w->last);
         (void)snprintf(w->last + used, sizeof w->last - used, ", applied %" PRIu64 " of %" PRIu64,
@@ -182,7 +182,7 @@ static void take_status(struct condition_wait *w, const json_t *status)
 /* Returns an error if this node has been removed, so that the condition can never be met, and
  * otherwise 0. No other state is final: an empty node can be added, and a learner can be
  * promoted. */
-static int check_goal(const struct condition_wait *w, const json_t *answer, struct ctl_error *e)
+static int fail_if_removed(const struct condition_wait *w, const json_t *answer, struct ctl_error *e)
 {
     return answer_is(answer, "state", "removed")
                ? ctl_fail(e, -RD_EREMOVED, "cannot wait for %s: this node was %s",
@@ -190,25 +190,25 @@ static int check_goal(const struct condition_wait *w, const json_t *answer, stru
                : 0;
 }
 
-static int take_reply(struct condition_wait *w, const struct admin_reply *reply, struct ctl_error *e)
+static int handle_reply(struct condition_wait *w, const struct admin_reply *reply, struct ctl_error *e)
 {
     if (reply->code) {
-        int code = command_refused(w->command, reply, e);
+        int code = command_fail_refused(w->command, reply, e);
         /* raftd is stopping, or has too many connections. */
         return code == -RD_ENOT_READY || client_is_refusal(reply) ? -RD_EDAEMON : code;
     }
-    w->absence.code = 0;
-    show(w, true);
+    w->connection_error.code = 0;
+    show_progress(w, true);
     json_t *answer = client_json(reply);
     if (w->status_open && reply->id == w->status_id) {
-        take_status(w, answer);
+        handle_status(w, answer);
     } else if (w->what != WAIT_CAUGHT_UP) {
         w->met = wait_is_met(w->what, answer);
         /* the node may have been removed */
         w->needs_status = answer_is(answer, "state", "out_of_touch");
-        remember(w, answer);
+        remember_state(w, answer);
     }
-    const int code = w->met ? 0 : check_goal(w, answer, e);
+    const int code = w->met ? 0 : fail_if_removed(w, answer, e);
     json_decref(answer);
     if (!w->met && reply->id == w->watch_id && !reply->more) {
         return ctl_fail(e, -RD_EDAEMON, "raftd at %s ended the stream: it is stopping",
@@ -219,7 +219,7 @@ static int take_reply(struct condition_wait *w, const struct admin_reply *reply,
 
 /* Maps the result of sending a request: any error but a timeout becomes -RD_EDAEMON. raftd never
  * refuses these requests, so an error means that it refused the connection. */
-static int sent(int code)
+static int map_send_error(int code)
 {
     return code == 0 || code == -RD_ETIMEOUT ? code : -RD_EDAEMON;
 }
@@ -235,11 +235,11 @@ static int wait_step(struct condition_wait *w, struct ctl_error *e)
     if (asks) {
         until = mono_earlier(until, w->status_due);
     }
-    progress_tick(&w->progress, mono_now_ms(), &w->words);
-    ctl_say(&w->words);
+    progress_tick(&w->progress, mono_now_ms(), &w->progress_text);
+    ctl_print_stderr(&w->progress_text);
     if (asks && mono_now_ms() >= w->status_due) {
         w->status_open = true;
-        return sent(client_send_name(w->ctl->client, "status", w->ctl->timeout_ms,
+        return map_send_error(client_send_name(w->ctl->client, "status", w->ctl->timeout_ms,
                                      ctl_deadline(w->ctl->timeout_ms), &w->status_id, e));
     }
     int code = client_receive(w->ctl->client, until, &reply, e);
@@ -247,7 +247,7 @@ static int wait_step(struct condition_wait *w, struct ctl_error *e)
         return mono_now_ms() < w->deadline ? 0 : code;
     }
     if (code == 0) {
-        code = take_reply(w, &reply, e);
+        code = handle_reply(w, &reply, e);
         admin_reply_done(&reply);
     }
     return code;
@@ -262,7 +262,7 @@ static int connect_again(struct condition_wait *w, struct ctl_error *e)
         w->refused = true; /* a new socket gets its mode a moment after raftd has made it */
         return -RD_EDAEMON;
     }
-    return code ? code : sent(lock_state_watch(w->ctl, w->lock, false, &w->watch_id, e));
+    return code ? code : map_send_error(lock_state_watch(w->ctl, w->lock, false, &w->watch_id, e));
 }
 
 /* Closes the connection to an unreachable raftd, and sleeps before the next attempt. Returns 0, or
@@ -271,7 +271,7 @@ static int wait_for_raftd(struct condition_wait *w, struct ctl_error *e)
 {
     uint64_t now = mono_now_ms();
 
-    w->absence = *e;
+    w->connection_error = *e;
     client_close(&w->ctl->client);
     w->status_open = false;
     w->last[0] = 0;
@@ -279,21 +279,21 @@ static int wait_for_raftd(struct condition_wait *w, struct ctl_error *e)
     if (now >= w->deadline) {
         return -RD_ETIMEOUT;
     }
-    show(w, false);
-    (void)wait_again(w->deadline, RETRY_EVERY_MS);
+    show_progress(w, false);
+    (void)wait_before_retry(w->deadline, RETRY_EVERY_MS);
     return 0;
 }
 
 /* Fills `e` with the timeout error, including the last known state, and returns its code. On entry,
  * `e` has the last error. */
-static int give_up(struct condition_wait *w, struct ctl_error *e)
+static int fail_with_timeout(struct condition_wait *w, struct ctl_error *e)
 {
-    const char *why = w->absence.code ? w->absence.message : w->last;
+    const char *why = w->connection_error.code ? w->connection_error.message : w->last;
 
     if (!why[0]) {
         return e->code;
     }
-    (void)ctl_fail(e, w->absence.code ? w->absence.code : -RD_ETIMEOUT, "waited for %s for %s: %s",
+    (void)ctl_fail(e, w->connection_error.code ? w->connection_error.code : -RD_ETIMEOUT, "waited for %s for %s: %s",
                    ctl_options[OPT_FOR].choices[w->what],
                    human_duration_text(mono_now_ms() - w->started).text, why);
     e->leader = w->leader;
@@ -320,7 +320,7 @@ int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
                      .needs_status = inv->number[OPT_FOR] == WAIT_CAUGHT_UP,
                      .started = mono_now_ms(),
                      .deadline = ctl_deadline(ctl->timeout_ms)};
-    int code = lock_state_check(inv, e);
+    int code = lock_state_check_name(inv, e);
 
     if (code) {
         return code;
@@ -331,16 +331,16 @@ int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
             "--for %s is about this node, not about a lock: with --lock, give has-leader or leader",
             ctl_options[OPT_FOR].choices[w.what]);
     }
-    progress_begin(&w.progress, command_style(ctl, w.command), w.started);
-    show(&w, true);
+    progress_begin(&w.progress, command_progress_style(ctl, w.command), w.started);
+    show_progress(&w, true);
     while (code == 0 && !w.met) {
         code = ctl->client ? wait_step(&w, e) : connect_again(&w, e);
         if (code == -RD_EDAEMON) {
             code = wait_for_raftd(&w, e);
         }
     }
-    code = code == -RD_ETIMEOUT ? give_up(&w, e) : code;
-    progress_end(&w.progress, &w.words);
-    ctl_say(&w.words);
+    code = code == -RD_ETIMEOUT ? fail_with_timeout(&w, e) : code;
+    progress_end(&w.progress, &w.progress_text);
+    ctl_print_stderr(&w.progress_text);
     return code ? code : print_waited(&w, e);
 }

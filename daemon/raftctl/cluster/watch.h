@@ -15,6 +15,6 @@ bool wait_is_met(enum wait_for what, const json_t *change);
 
 /* Returns the highest log index that this node knows to be committed in the cluster, or 0 if that
  * is not known yet. Uses the leader's view if the answer to `status` has it. */
-uint64_t wait_target(const json_t *status);
+uint64_t wait_target_index(const json_t *status);
 
 #endif

@@ -15,7 +15,7 @@
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/series.h"
 
-enum { CALM_MS = 2000, BACKUP_PROGRESS_EVERY_MS = 500 };
+enum { BACKUP_PROGRESS_DELAY_MS = 2000, BACKUP_PROGRESS_EVERY_MS = 500 };
 enum {
     REPORT_WAIT_MS = 2000, /* a raftd that hangs must not delay the backup's own error for long */
     SERIES_MS = 15 * 60 * 1000, /* without a result by then, raftd counts the backup as failed */
@@ -61,7 +61,7 @@ static bool says_unconfirmed(const struct blob *result)
 static int take_reply(struct backup_download *t, const struct admin_reply *reply, struct ctl_error *e)
 {
     if (client_is_refusal(reply) || (reply->id == t->request && reply->code)) {
-        return command_refused(t->command, reply, e);
+        return command_fail_refused(t->command, reply, e);
     }
     if (reply->id != t->request || !reply->json) {
         return ctl_fail(
@@ -92,7 +92,7 @@ static int receive(struct backup_download *t, uint64_t deadline, struct admin_re
 
 /* Requests a backup from raftd, and writes all of its pieces. The timeout applies to each piece,
  * because the total time depends on their number. */
-static int take_pieces(struct backup_download *t, struct ctl_error *e)
+static int download_pieces(struct backup_download *t, struct ctl_error *e)
 {
     const uint64_t timeout_ms = t->ctl->timeout_ms;
     struct admin_request request = {.command = "backup", .timeout_ms = (uint32_t)timeout_ms};
@@ -112,12 +112,12 @@ static int take_pieces(struct backup_download *t, struct ctl_error *e)
 
 /* Downloads a backup into a temporary file beside `path`, or into memory if `path` is NULL, and
  * verifies it. */
-static int take(struct backup_download *t, const char *path, struct ctl_error *e)
+static int download_backup(struct backup_download *t, const char *path, struct ctl_error *e)
 {
     int code = backup_create(&t->file, path, e);
 
-    t->progress_at = !t->ctl->quiet && isatty(STDERR_FILENO) ? mono_now_ms() + CALM_MS : UINT64_MAX;
-    code = code ? code : take_pieces(t, e);
+    t->progress_at = !t->ctl->quiet && isatty(STDERR_FILENO) ? mono_now_ms() + BACKUP_PROGRESS_DELAY_MS : UINT64_MAX;
+    code = code ? code : download_pieces(t, e);
     (void)fputs(t->has_shown_progress ? "\r\033[K" : "", stderr);
     return code ? code : backup_verify(&t->file, &t->backup, e);
 }
@@ -149,7 +149,7 @@ static int print(const struct backup_download *t, const char *name, const uint64
         json_t *answer = backup_json(&t->backup);
         if (removed) {
             (void)json_object_set_new(answer, "file", json_string(name));
-            (void)json_object_set_new(answer, "removed", ctl_number(*removed));
+            (void)json_object_set_new(answer, "removed", ctl_json_number(*removed));
         }
         ctl_put_new_json(answer, &out);
     } else {
@@ -165,7 +165,7 @@ static int print(const struct backup_download *t, const char *name, const uint64
 
 static int to_file(struct backup_download *t, const char *path, struct ctl_error *e)
 {
-    int code = take(t, path, e);
+    int code = download_backup(t, path, e);
 
     code = code ? code : backup_commit(&t->file, path, e);
     code = code ? code : check_confirmed(t, path, e);
@@ -180,8 +180,8 @@ static int to_stdout(struct backup_download *t, struct ctl_error *e)
                         "use a pipe");
     }
     ctl_protect_output("backup");
-    int code = take(t, NULL, e);
-    code = code ? code : backup_send(&t->file, e);
+    int code = download_backup(t, NULL, e);
+    code = code ? code : backup_write_stdout(&t->file, e);
     code = code ? code : check_confirmed(t, "standard output", e);
     return code || t->ctl->quiet ? code : print(t, "standard output", NULL, e);
 }
@@ -189,13 +189,13 @@ static int to_stdout(struct backup_download *t, struct ctl_error *e)
 /* Takes a backup, and gives it its dated name in the directory of the series. */
 static int add_to_series(struct backup_download *t, struct series *series, struct ctl_error *e)
 {
-    const int code = take(t, buf_str(&series->stem), e);
+    const int code = download_backup(t, buf_str(&series->stem), e);
 
     return code ? code : backup_commit(&t->file, series_name(series, &t->backup.origin.cluster), e);
 }
 
 /* Drops the file and the connection, so that another backup can be taken. */
-static void forget(struct backup_download *t)
+static void discard_attempt(struct backup_download *t)
 {
     backup_close(&t->file);
     backup_done(&t->backup);
@@ -207,8 +207,8 @@ static void forget(struct backup_download *t)
 static int add_to_full_series(struct backup_download *t, struct series *series, uint64_t keep,
                               uint64_t *removed, struct ctl_error *e)
 {
-    forget(t);
-    int code = take(t, NULL, e);
+    discard_attempt(t);
+    int code = download_backup(t, NULL, e);
     if (code == 0 && t->is_unconfirmed) {
         return ctl_fail(e, -RD_ENO_SPACE,
                         "%s has no space for a backup, and no older one was removed, because no "
@@ -223,7 +223,7 @@ static int add_to_full_series(struct backup_download *t, struct series *series, 
         return code;
     }
     const uint64_t bytes = t->backup.bytes;
-    forget(t);
+    discard_attempt(t);
     code = add_to_series(t, series, e);
     if (code != -RD_ENO_SPACE) {
         return code;
@@ -324,10 +324,10 @@ static int back_up(struct ctl *ctl, const struct invocation *inv, struct ctl_err
     if (!path[0]) {
         return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");
     }
-    if (keep && ctl->streams) {
+    if (keep && ctl->stdout_is_data) {
         return ctl_fail(e, -RD_EUSAGE, "--keep needs a directory, and - is standard output");
     }
-    int code = ctl->streams ? to_stdout(&t, e)
+    int code = ctl->stdout_is_data ? to_stdout(&t, e)
                : keep       ? to_series(&t, path, keep, e)
                             : to_file(&t, path, e);
     backup_close(&t.file);
@@ -340,10 +340,10 @@ int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (inv->set[OPT_FORGET]) {
         return forget_series(ctl, inv, e);
     }
-    const bool is_noted = inv->set[OPT_KEEP_NEWEST] && !ctl->streams && report_step(ctl, "begun", NULL);
+    const bool is_reported = inv->set[OPT_KEEP_NEWEST] && !ctl->stdout_is_data && report_step(ctl, "begun", NULL);
     const int code = back_up(ctl, inv, e);
 
-    if (is_noted) {
+    if (is_reported) {
         client_close(&ctl->client); /* raftd may have no slot for a second connection */
         (void)report_step(ctl, code ? "failed" : "succeeded", code ? e->message : NULL);
     }

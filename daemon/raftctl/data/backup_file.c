@@ -382,7 +382,7 @@ static int check_target(const char *path, struct ctl_error *e)
  * file's name. */
 static int make_temporary(struct backup_writer *w, struct ctl_error *e)
 {
-    static const int endings[] = {SIGINT, SIGTERM, SIGHUP};
+    static const int termination_signals[] = {SIGINT, SIGTERM, SIGHUP};
     const struct sigaction removes = {.sa_handler = on_signal,
                                       .sa_flags = (int)(SA_RESETHAND | SA_NODEFER)};
     struct buf name = BUF_INIT;
@@ -390,10 +390,10 @@ static int make_temporary(struct backup_writer *w, struct ctl_error *e)
     sigset_t ours, before;
 
     (void)sigemptyset(&ours);
-    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
-        (void)sigaddset(&ours, endings[i]);
-        if (sigaction(endings[i], NULL, &now) == 0 && now.sa_handler == SIG_DFL) {
-            (void)sigaction(endings[i], &removes, NULL);
+    for (size_t i = 0; i < sizeof termination_signals / sizeof termination_signals[0]; i++) {
+        (void)sigaddset(&ours, termination_signals[i]);
+        if (sigaction(termination_signals[i], NULL, &now) == 0 && now.sa_handler == SIG_DFL) {
+            (void)sigaction(termination_signals[i], &removes, NULL);
         }
     }
     buf_printf(&name, "%s.XXXXXX.tmp", w->path);
@@ -494,7 +494,7 @@ int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e
     return sync_directory(w, e);
 }
 
-int backup_send(struct backup_writer *w, struct ctl_error *e)
+int backup_write_stdout(struct backup_writer *w, struct ctl_error *e)
 {
     struct backup_writer out = {.path = "to standard output", .fd = STDOUT_FILENO};
     void *data = mmap(NULL, w->bytes, PROT_READ, MAP_SHARED, w->fd, 0);

@@ -63,7 +63,7 @@ struct backup_writer {
 };
 
 /* Begins a backup in a temporary file beside `path`. If `path` is NULL, it is kept in memory, for
- * backup_send(). */
+ * backup_write_stdout(). */
 int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e);
 int backup_add(struct backup_writer *w, const void *piece, size_t size, struct ctl_error *e);
 /* Verifies the written file as backup_check() does, and syncs it. The caller frees `out`. */
@@ -71,7 +71,7 @@ int backup_verify(struct backup_writer *w, struct backup_info *out, struct ctl_e
 /* Gives a verified file its final name, in the same directory. */
 int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e);
 /* Copies a verified backup to standard output. */
-int backup_send(struct backup_writer *w, struct ctl_error *e);
+int backup_write_stdout(struct backup_writer *w, struct ctl_error *e);
 /* Closes the file, and removes it if it was not committed. This may be called after a failed
  * backup_create(). */
 void backup_close(struct backup_writer *w);

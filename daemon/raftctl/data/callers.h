@@ -23,6 +23,6 @@ int callers_listen(const struct ctl *ctl, const struct host_port *listen, const 
 
 /* Fails if the local raftd, which has the node's port, has been dialled by a cluster's member. It
  * first waits until that raftd has run long enough to notice. */
-int callers_ask(struct ctl *ctl, struct ctl_error *e);
+int callers_ask_raftd(struct ctl *ctl, struct ctl_error *e);
 
 #endif

@@ -39,7 +39,7 @@ static json_t *members_json(const struct raft_membership *m)
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct raft_member *member = &m->members[i];
         (void)json_array_append_new(list,
-                                    json_pack("{s:o, s:s, s:s, s:o}", "id", ctl_number(member->id),
+                                    json_pack("{s:o, s:s, s:s, s:o}", "id", ctl_json_number(member->id),
                                               "role", role_text(member), "address", member->address,
                                               "store_id", uuid_json(&member->store)));
     }
@@ -51,21 +51,21 @@ static json_t *summary_json(const struct dir_summary *l)
     const struct store_found *f = &l->found;
     const struct raft_member *member = dir_summary_member(l);
     json_t *all = json_pack("{s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "ok", 1, "format",
-                            ctl_number(f->format), "used_by", text_json(f->used_by), "node_id",
-                            ctl_number(f->id), "store_id", uuid_json(&f->store), "cluster_id",
-                            uuid_json(&f->cluster), "incarnation", ctl_number(f->incarnation),
-                            "term", ctl_number(f->term), "vote", ctl_number(f->vote));
+                            ctl_json_number(f->format), "used_by", text_json(f->used_by), "node_id",
+                            ctl_json_number(f->id), "store_id", uuid_json(&f->store), "cluster_id",
+                            uuid_json(&f->cluster), "incarnation", ctl_json_number(f->incarnation),
+                            "term", ctl_json_number(f->term), "vote", ctl_json_number(f->vote));
     json_t *log =
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", ctl_number(f->base.index),
-                  "first_index", ctl_number(f->first), "last_index", ctl_number(f->last),
-                  "last_term", ctl_number(f->last_term), "last_chain",
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", ctl_json_number(f->base.index),
+                  "first_index", ctl_json_number(f->first), "last_index", ctl_json_number(f->last),
+                  "last_term", ctl_json_number(f->last_term), "last_chain",
                   json_sprintf("%016" PRIx64, f->last_chain), "entries_bytes",
-                  ctl_number(f->entries_bytes), "journal_entries", ctl_number(f->journal_entries));
-    json_t *state = json_pack("{s:o, s:o, s:o}", "applied_index", ctl_number(f->applied.at.index),
-                              "revision", ctl_number(f->applied.revision), "digest",
+                  ctl_json_number(f->entries_bytes), "journal_entries", ctl_json_number(f->journal_entries));
+    json_t *state = json_pack("{s:o, s:o, s:o}", "applied_index", ctl_json_number(f->applied.at.index),
+                              "revision", ctl_json_number(f->applied.revision), "digest",
                               json_sprintf("%016" PRIx64, f->applied.digest));
     json_t *members = json_pack(
-        "{s:o, s:o, s:o, s:b}", "membership_index", ctl_number(f->membership_index), "members",
+        "{s:o, s:o, s:o, s:b}", "membership_index", ctl_json_number(f->membership_index), "members",
         members_json(&l->membership), "role", member ? json_string(role_text(member)) : json_null(),
         "removed", dir_summary_removed_at(l) != 0);
 
@@ -210,8 +210,8 @@ static int print_backup(const struct ctl *ctl, const struct backup_info *b, stru
     struct buf out = BUF_INIT;
 
     if (ctl->json) {
-        json_t *all = json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", ctl_number(b->keys),
-                                "created_ms", ctl_number(b->origin.created_ms));
+        json_t *all = json_pack("{s:b, s:o, s:o}", "ok", 1, "keys", ctl_json_number(b->keys),
+                                "created_ms", ctl_json_number(b->origin.created_ms));
         (void)json_object_update_new(all, backup_json(b));
         return ctl_print_json(all, e);
     }

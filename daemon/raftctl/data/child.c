@@ -88,7 +88,7 @@ static void become_owner(const char *data_dir)
     log_set_level(LOG_ERROR); /* a warning is not the reason of a failure */
     logged_reason = shared->reason;
     log_divert(keep_reason);
-    last_words_name("");
+    last_words_set_program("");
     store_offline_begin();
     shared->code = job(arg, shared->answer);
     shared->done = true;

@@ -70,14 +70,14 @@ static int check_short(uint64_t chosen, uint64_t stored, struct ctl_error *e)
     return 0;
 }
 
-struct counters_options numbers_wish(const struct invocation *inv)
+struct counters_options counters_read_options(const struct invocation *inv)
 {
     return (struct counters_options){.revision = options_number(inv, OPT_REVISION, 0),
                                  .term = options_number(inv, OPT_TERM, 0),
                                  .is_short = inv->set[OPT_REVISION] && !inv->number[OPT_REVISION]};
 }
 
-int numbers_choose(const struct counters_options *wish, const struct counters_stored *stored,
+int counters_choose(const struct counters_options *wish, const struct counters_stored *stored,
                    struct counters *out, struct ctl_error *e)
 {
     const uint64_t ms = mono_wall_ms();

@@ -8,12 +8,12 @@
 #include "client/command.h"
 
 /* What both commands print before the next step. */
-#define NUMBERS_EVICTED                                                                            \
+#define COUNTERS_EVICTED_TEXT                                                                            \
     "\nAll holders of locks and waiting clients are evicted. A holder that this data does not "    \
     "know can run for one more TTL."
 
 /* What both commands print if `could_be_short` is set, while the user can still choose. */
-#define NUMBERS_LONG                                                                               \
+#define COUNTERS_LONG_TEXT                                                                               \
     "The revision gets 16 digits, because the data is of raftd 0.9.0 or earlier, and clients may " \
     "have seen such fences after an earlier restore or recover. APISIX needs at most 14 digits: "  \
     "if no client has seen a fence of 16 digits, give --revision short."
@@ -33,10 +33,10 @@ struct counters {
     bool could_be_short; /* only the version of the data has made the revision long */
 };
 
-struct counters_options numbers_wish(const struct invocation *inv);
+struct counters_options counters_read_options(const struct invocation *inv);
 /* Chooses the new revision and term. The revision has at most 14 digits, unless clients may have
  * seen a longer one. Fails if a number is not above that of the data, or is too high. */
-int numbers_choose(const struct counters_options *wish, const struct counters_stored *stored,
+int counters_choose(const struct counters_options *wish, const struct counters_stored *stored,
                    struct counters *out, struct ctl_error *e);
 
 #endif

@@ -42,22 +42,22 @@ struct data_owner owner_of(const char *data_dir)
 
 /* Returns true if the path can be accessed with `mode`, or is missing. access() gives ENOENT only
  * if the directories before the missing name could be entered. */
-static bool may(const char *path, int mode)
+static bool may_access(const char *path, int mode)
 {
     return access(path, mode) == 0 || errno == ENOENT;
 }
 
-bool owner_may(const struct data_owner *o, const char *path, int mode)
+bool owner_may_access(const struct data_owner *o, const char *path, int mode)
 {
     int status = 0;
 
     if (!o->name[0]) {
-        return may(path, mode);
+        return may_access(path, mode);
     }
     const pid_t pid = fork();
     if (pid == 0) {
         _exit(initgroups(o->name, o->group) || setgid(o->group) || setuid(o->user) ||
-              !may(path, mode));
+              !may_access(path, mode));
     }
     return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }

@@ -21,7 +21,7 @@ struct data_owner owner_of(const char *data_dir);
 
 /* Returns true if the user may access the path with `mode`, as in access(). For a path that does
  * not exist, it returns whether the user may enter its last existing directory. */
-bool owner_may(const struct data_owner *o, const char *path, int mode);
+bool owner_may_access(const struct data_owner *o, const char *path, int mode);
 
 /* Creates the data directory unless it exists. If it belongs to root, it is given to the user `o`.
  * Returns 0, or a negative code and the error. */

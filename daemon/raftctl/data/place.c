@@ -190,7 +190,7 @@ static bool is_mounted(const struct file_place *p)
            stx.stx_attributes & STATX_ATTR_MOUNT_ROOT;
 }
 
-int place_check(const char *path, struct ctl_error *e)
+int place_check_writable(const char *path, struct ctl_error *e)
 {
     struct file_place p;
     int code = place_open(path, false, &p, e);
@@ -210,7 +210,7 @@ int place_check(const char *path, struct ctl_error *e)
     return code;
 }
 
-int place_read(const char *path, struct ctl_error *e)
+int place_open_for_reading(const char *path, struct ctl_error *e)
 {
     struct file_place p;
 
@@ -339,7 +339,7 @@ int place_remove(const char *path, struct ctl_error *e)
 
 /* ---- Directories ---- */
 
-static int give_dir(int dir, const char *name, struct file_permissions permissions)
+static int chown_dir(int dir, const char *name, struct file_permissions permissions)
 {
     struct stat st;
     int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -358,13 +358,13 @@ static int give_dir(int dir, const char *name, struct file_permissions permissio
 
 /* Creates a directory for another user under a temporary name, and renames it once it has its
  * owner. */
-static int make_given_dir(const struct file_place *p, struct file_permissions permissions)
+static int make_dir_for_owner(const struct file_place *p, struct file_permissions permissions)
 {
     char draft[NAME_SIZE];
 
     (void)snprintf(draft, sizeof draft, ".%s" DRAFT_SUFFIX, p->name);
     int error = make_dir(p->dir, draft, permissions.mode);
-    error = error ? error : give_dir(p->dir, draft, permissions);
+    error = error ? error : chown_dir(p->dir, draft, permissions);
     return error ? error : move(p->dir, draft, p->name, false);
 }
 
@@ -377,7 +377,7 @@ int place_make_dir(const char *path, struct file_permissions permissions, struct
         return e->code;
     }
     if (permissions.user != geteuid()) {
-        error = p.exists ? give_dir(p.dir, p.name, permissions) : make_given_dir(&p, permissions);
+        error = p.exists ? chown_dir(p.dir, p.name, permissions) : make_dir_for_owner(&p, permissions);
     } else if (!p.exists) {
         error = make_dir(p.dir, p.name, permissions.mode);
     }

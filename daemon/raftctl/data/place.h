@@ -38,10 +38,10 @@ void place_close(struct file_place *p);
 bool place_is_same(const char *a, const char *b);
 
 /* Checks that place_write() can work. Changes nothing. */
-int place_check(const char *path, struct ctl_error *e);
+int place_check_writable(const char *path, struct ctl_error *e);
 
 /* Opens a regular file for reading. Returns a descriptor. */
-int place_read(const char *path, struct ctl_error *e);
+int place_open_for_reading(const char *path, struct ctl_error *e);
 
 /* A callback that checks the complete new file at the path `draft` before it replaces the old
  * file. */

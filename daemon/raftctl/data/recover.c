@@ -71,7 +71,7 @@ static int add_member(struct recover_request *a, char *text, struct ctl_error *e
     }
     struct survivor *s = &a->members[a->count++];
     s->id = (raft_id)id;
-    return address ? changes_take_address(address, s->address, e) : 0;
+    return address ? changes_parse_address(address, s->address, e) : 0;
 }
 
 static int parse_members(const char *list, struct recover_request *a, struct ctl_error *e)
@@ -225,7 +225,7 @@ static void replay_membership(struct replay *r, const struct raft_membership *m)
 {
     for (uint32_t i = 0; i < m->tombstones_count; i++) {
         if (m->tombstones[i].index == m->index) {
-            state_forget(r->state, m->tombstones[i].id, &r->rows);
+            state_forget_requests(r->state, m->tombstones[i].id, &r->rows);
         }
     }
 }
@@ -283,7 +283,7 @@ static int write_snapshot(struct store_offline *o, const struct recover_plan *p,
     struct store_row *rows = dir_convert_rows(&r->rows);
     const struct store_checkpoint state = {
         .format = store_format_for(state_level(r->state)),
-        .anew = r->anew,
+        .replaces_all = r->anew,
         .rows = rows,
         .rows_count = r->rows.count,
         .applied = {.at = {.term = p->numbers.term, .membership = membership_encode(&p->after)},
@@ -309,7 +309,7 @@ static int carry_out(struct store_offline *o, const struct recover_request *a, s
     if (code == 0) {
         const struct counters_stored stored = {state_revision(r.state), p->summary.found.term,
                                               p->summary.found.used_by};
-        code = numbers_choose(&a->wish, &stored, &p->numbers, &p->refused);
+        code = counters_choose(&a->wish, &stored, &p->numbers, &p->refused);
         leased_find(r.state, &p->leased);
     }
     if (code == 0 && a->force) {
@@ -320,7 +320,7 @@ static int carry_out(struct store_offline *o, const struct recover_request *a, s
     return code;
 }
 
-static int job(const void *arg, void *answer)
+static int recover_in_child(const void *arg, void *answer)
 {
     const struct recover_request *a = arg;
     struct recover_plan *p = answer;
@@ -374,7 +374,7 @@ static int refuse_unforced(const struct ctl *ctl, const struct recover_request *
     ctl_note(ctl, "  permanently removed: %s", gone.size ? buf_str(&gone) : "none");
     print_advice(ctl, &p->leased);
     if (p->numbers.could_be_short) {
-        ctl_note(ctl, NUMBERS_LONG);
+        ctl_note(ctl, COUNTERS_LONG_TEXT);
     }
     int code =
         gone.size
@@ -420,7 +420,7 @@ static int print(const struct ctl *ctl, const struct recover_plan *p, struct ctl
                "entry %" PRIu64 " of term %" PRIu64 ", revision %" PRIu64 ": the members are ",
                p->after.index, n->term, n->revision);
     (void)put_members(&p->after, NULL, &out);
-    buf_put_str(&out, NUMBERS_EVICTED);
+    buf_put_str(&out, COUNTERS_EVICTED_TEXT);
     leased_put_advice(&p->leased, false, &out);
     buf_printf(&out, "\nStart raftd on them%s.",
                p->after.members_count < p->summary.membership.members_count
@@ -432,22 +432,22 @@ static int print(const struct ctl *ctl, const struct recover_plan *p, struct ctl
 
 int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct recover_request asked = {.force = inv->set[OPT_FORCE], .wish = numbers_wish(inv)};
+    struct recover_request request = {.force = inv->set[OPT_FORCE], .wish = counters_read_options(inv)};
     struct target target;
     struct recover_plan *plan = mem_zalloc(sizeof *plan);
     struct buf reason = BUF_INIT;
-    int code = parse_members(inv->text[OPT_MEMBERS], &asked, e);
+    int code = parse_members(inv->text[OPT_MEMBERS], &request, e);
 
     code = code ? code : target_find_unused(ctl, inv, &target, e);
     if (code == 0) {
-        asked.data_dir = target.data_dir;
-        code = child_run(asked.data_dir, job, &asked, plan, sizeof *plan, &reason);
+        request.data_dir = target.data_dir;
+        code = child_run(request.data_dir, recover_in_child, &request, plan, sizeof *plan, &reason);
         if (plan->refused.code) {
             *e = plan->refused;
         } else if (code) {
             code = child_fail(e, code, &reason);
         } else {
-            code = asked.force ? print(ctl, plan, e) : refuse_unforced(ctl, &asked, plan, e);
+            code = request.force ? print(ctl, plan, e) : refuse_unforced(ctl, &request, plan, e);
         }
     }
     buf_done(&reason);

@@ -31,7 +31,7 @@ static bool is_harmless(const struct dir_summary *l)
 
 /* Checks and resets the store, in the child process. An interrupted reset is not checked again,
  * because it was allowed when it began. */
-static int job(const void *arg, void *answer)
+static int reset_in_child(const void *arg, void *answer)
 {
     const struct reset_request *a = arg;
     struct reset_result *out = answer;
@@ -79,24 +79,24 @@ static int print(const struct ctl *ctl, const struct reset_request *a, raft_id i
         a->data_dir, id);
 }
 
-static int reset(const struct ctl *ctl, const struct reset_request asked, struct ctl_error *e)
+static int reset(const struct ctl *ctl, const struct reset_request request, struct ctl_error *e)
 {
     struct reset_result *out = mem_zalloc(sizeof *out);
     struct buf reason = BUF_INIT;
-    int code = child_run(asked.data_dir, job, &asked, out, sizeof *out, &reason);
+    int code = child_run(request.data_dir, reset_in_child, &request, out, sizeof *out, &reason);
 
     if (code == -RD_EWOULD_LOSE_QUORUM) {
-        code = refuse_unforced(&asked, &out->summary, e);
+        code = refuse_unforced(&request, &out->summary, e);
     } else if (code == -RD_ECORRUPT) {
-        buf_put_str(&reason, asked.force
+        buf_put_str(&reason, request.force
                                  ? "; repeat the command. If that does not help, delete log/, "
                                    "state/ and UNFINISHED in it: raftd makes a new store"
                                  : "; repeat the command with --force to delete it");
-        code = child_fail(e, asked.force ? code : -RD_EWOULD_LOSE_QUORUM, &reason);
+        code = child_fail(e, request.force ? code : -RD_EWOULD_LOSE_QUORUM, &reason);
     } else if (code) {
         code = child_fail(e, code, &reason);
     } else {
-        code = print(ctl, &asked, out->id, e);
+        code = print(ctl, &request, out->id, e);
     }
     buf_done(&reason);
     mem_free(out);

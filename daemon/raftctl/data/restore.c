@@ -44,10 +44,10 @@ static int choose_self(struct restore_plan *p, const struct invocation *inv, str
                                  .role = RAFT_VOTER,
                                  .session = p->backup.head.index};
     if (inv->set[OPT_ADDRESS]) {
-        return changes_take_address(inv->text[OPT_ADDRESS], self->address, e);
+        return changes_parse_address(inv->text[OPT_ADDRESS], self->address, e);
     }
     if (p->config && self->id == usual && p->config->advertise[0]) {
-        return changes_take_address(p->config->advertise, self->address, e);
+        return changes_parse_address(p->config->advertise, self->address, e);
     }
     if (membership_decode(members->data, members->size, p->backup.head.membership_index, &m)) {
         return ctl_fail(e, -RD_EINVALID, "the membership in %s is invalid", p->file);
@@ -68,9 +68,9 @@ static int choose_self(struct restore_plan *p, const struct invocation *inv, str
 static int fill_beginning(struct restore_plan *p, const struct invocation *inv, struct ctl_error *e)
 {
     const struct stream_head *head = &p->backup.head;
-    const struct counters_options wish = numbers_wish(inv);
+    const struct counters_options wish = counters_read_options(inv);
     const struct counters_stored stored = {head->revision, head->term, p->backup.origin.version};
-    int code = numbers_choose(&wish, &stored, &p->numbers, e);
+    int code = counters_choose(&wish, &stored, &p->numbers, e);
 
     if (code != 0) {
         return code;
@@ -124,12 +124,12 @@ static int print(const struct ctl *ctl, const struct restore_plan *p, struct ctl
                "%s: %" PRIu64 " key%s from %s, as of entry %" PRIu64
                "\ncluster %s, new: node %" PRIu32
                " at %s is its only voter, and continues with revision %" PRIu64
-               ", term %" PRIu64 NUMBERS_EVICTED,
+               ", term %" PRIu64 COUNTERS_EVICTED_TEXT,
                f->data_dir, keys, keys == 1 ? "" : "s", p->file, f->at.index, cluster, f->self.id,
                f->self.address, revision, f->at.term);
     if (p->numbers.could_be_short) {
         buf_printf(&out,
-                   "\n" NUMBERS_LONG " For that, empty %s before raftd starts, and restore again.",
+                   "\n" COUNTERS_LONG_TEXT " For that, empty %s before raftd starts, and restore again.",
                    f->data_dir);
     }
     leased_put_advice(&leased, p->are_stopped, &out);

@@ -98,7 +98,7 @@ static const char *name_of_new(const struct series *s)
 }
 
 /* Returns all backups of the same cluster as the new backup. */
-static glob_t find_alike(const struct series *s)
+static glob_t find_cluster_backups(const struct series *s)
 {
     struct buf pattern = BUF_INIT;
 
@@ -175,7 +175,7 @@ static const char *remove_older(const struct series *s, const glob_t *all, struc
  * backup, because a verification reads the whole file. */
 int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
 {
-    glob_t all = find_alike(s);
+    glob_t all = find_cluster_backups(s);
     int code = 0;
 
     for (size_t i = count_older(s, &all); i < all.gl_pathc; i++) {
@@ -201,7 +201,7 @@ int series_trim(const struct series *s, uint64_t keep, uint64_t *removed, struct
 int series_make_room(const struct series *s, uint64_t keep, uint64_t *removed, struct ctl_error *e)
 {
     const uint64_t places = keep > 1 ? keep - 1 : 1;
-    glob_t all = find_alike(s);
+    glob_t all = find_cluster_backups(s);
     const char *failed = remove_older(s, &all, (struct retention){places, places}, removed);
     int code = 0;
 

@@ -118,7 +118,7 @@ static bool may_stop(const struct standstill *s, struct running_raftd_info seen)
 static void await_service(const struct standstill *s, mono_ms deadline)
 {
     while (s->is_service && service_state() == RAFTD_UNIT_CHANGING &&
-           wait_again(deadline, POLL_MS)) {
+           wait_before_retry(deadline, POLL_MS)) {
     }
 }
 
@@ -141,7 +141,7 @@ static void stop_raftd(const struct ctl *ctl, const struct standstill *s, struct
     }
     ctl_note(ctl, "raftd runs, but %s: stopping it",
              seen.kind == RAFTD_IDLE ? "is in no cluster" : "was removed from its cluster");
-    while (!has_ended(ctl, s) && wait_again(deadline, POLL_MS)) {
+    while (!has_ended(ctl, s) && wait_before_retry(deadline, POLL_MS)) {
     }
 }
 

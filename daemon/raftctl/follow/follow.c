@@ -39,7 +39,7 @@ struct follow {
 
 /* ---- States ---- */
 
-bool follow_differs(const json_t *reported, const json_t *state)
+bool follow_states_differ(const json_t *reported, const json_t *state)
 {
     static const char *const counts[] = {"state", "is_leader", "leader",       "fence",
                                          "term",  "value",     "value_base64", "member"};
@@ -54,7 +54,7 @@ bool follow_differs(const json_t *reported, const json_t *state)
     return !reported;
 }
 
-json_t *follow_unreachable(const json_t *last, const char *reason)
+json_t *follow_unreachable_state(const json_t *last, const char *reason)
 {
     json_t *term = json_object_get(last, "term");
 
@@ -81,7 +81,7 @@ static json_t *lock_unreachable(const char *lock, const char *reason)
     return state;
 }
 
-static void take(struct follow *f, json_t *state)
+static void set_newest_state(struct follow *f, json_t *state)
 {
     json_decref(f->newest);
     f->newest = state;
@@ -90,12 +90,12 @@ static void take(struct follow *f, json_t *state)
 static bool hooks_know_the_loss(const struct follow *f)
 {
     return !f->newest || (f->lost && round_deadline(&f->round) == UINT64_MAX && !f->round.open &&
-                          !follow_differs(f->round.state, f->newest));
+                          !follow_states_differ(f->round.state, f->newest));
 }
 
 /* Handles a lost connection to raftd. Hooks get the state "unreachable" at once, so that no program
  * relies on this node's leadership. A permanent error ends the command. */
-static void take_lost(struct follow *f, const struct ctl_error *e)
+static void handle_lost_raftd(struct follow *f, const struct ctl_error *e)
 {
     /* The path cannot be a socket, or raftd refuses to show the lock. */
     if (e->code == -RD_EUSAGE || (f->stream.is_refused && hooks_know_the_loss(f))) {
@@ -103,9 +103,9 @@ static void take_lost(struct follow *f, const struct ctl_error *e)
         *f->error = *e;
     } else if (!f->lost) {
         json_t *gone = f->stream.lock ? lock_unreachable(f->stream.lock, e->message)
-                                      : follow_unreachable(f->newest, e->message);
+                                      : follow_unreachable_state(f->newest, e->message);
         ctl_note(f->ctl, "raftctl: follow: %s. Trying again until it answers", e->message);
-        take(f, gone);
+        set_newest_state(f, gone);
         f->lost = true;
     }
 }
@@ -116,13 +116,13 @@ static void step_stream(struct follow *f)
     json_t *state = NULL;
 
     if (stream_step(&f->stream, &state, &e)) {
-        take_lost(f, &e);
+        handle_lost_raftd(f, &e);
     } else if (state) {
         if (f->lost) {
             ctl_note(f->ctl, "raftctl: follow: raftd at %s answers", f->ctl->socket);
         }
         f->lost = false;
-        take(f, state);
+        set_newest_state(f, state);
     }
 }
 
@@ -164,14 +164,14 @@ static void wait_for_news(const struct follow *f)
     (void)poll(p, 2, (int)min_u64(left, WAIT_MAX_MS));
 }
 
-static bool is_behind(const struct follow *f)
+static bool hooks_are_behind(const struct follow *f)
 {
-    return !f->stops && !f->round.open && f->newest && follow_differs(f->round.state, f->newest);
+    return !f->stops && !f->round.open && f->newest && follow_states_differ(f->round.state, f->newest);
 }
 
 static void step_round(struct follow *f)
 {
-    if (is_behind(f)) {
+    if (hooks_are_behind(f)) {
         round_begin(&f->round, f->newest);
     }
     int code = round_step(&f->round, f->error);
@@ -190,7 +190,7 @@ static void step(struct follow *f)
     }
     do {
         step_round(f);
-    } while (is_behind(f));
+    } while (hooks_are_behind(f));
 }
 
 /* Checks the path of --hook at the start, because a mistake would otherwise be noticed only at the
@@ -203,8 +203,8 @@ static int check_hooks(const struct ctl *ctl, const char *path, struct ctl_error
     if (code == 0 && list.count == 0) {
         ctl_note(ctl, "raftctl: follow: there is no hook in %s yet", path);
     }
-    if (list.idle) {
-        ctl_note(ctl, "raftctl: follow: the hook %s %s. It is not run", list.idle,
+    if (list.unusable) {
+        ctl_note(ctl, "raftctl: follow: the hook %s %s. It is not run", list.unusable,
                  hook_list_trouble(&list));
     }
     hook_list_done(&list);
@@ -215,7 +215,7 @@ int follow_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
 {
     struct follow f = {.ctl = ctl, .error = e};
 
-    if (lock_state_check(inv, e) || check_hooks(ctl, inv->text[OPT_HOOK], e)) {
+    if (lock_state_check_name(inv, e) || check_hooks(ctl, inv->text[OPT_HOOK], e)) {
         return e->code;
     }
     ctl_never_block();

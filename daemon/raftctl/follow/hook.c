@@ -70,7 +70,7 @@ static bool is_hook_variable(const char *variable, int variables_count)
 static char **environment_new(const char *event, const json_t *state,
                               struct buf variables[VARIABLE_COUNT])
 {
-    int variables_count = lock_state_is(state) ? VARIABLE_COUNT : VARIABLE_COUNT - LOCK_VARIABLES;
+    int variables_count = answer_is_lock_state(state) ? VARIABLE_COUNT : VARIABLE_COUNT - LOCK_VARIABLES;
     size_t count = 0;
     size_t used = 0;
 

@@ -49,7 +49,7 @@ static bool is_dangling_link(const char *path)
 
 const char *hook_list_trouble(const struct hook_list *l)
 {
-    return is_dangling_link(l->idle) ? "is a link to nothing: mend it, or delete it"
+    return is_dangling_link(l->unusable) ? "is a link to nothing: mend it, or delete it"
                                      : "is not executable: chmod +x it, or delete it";
 }
 
@@ -93,8 +93,8 @@ static int list_directory(const char *path, struct hook_list *out, struct ctl_er
         }
         if (is_program(buf_str(&file))) {
             hook_list_add(out, buf_str(&file));
-        } else if (!out->idle) {
-            out->idle = mem_strdup(buf_str(&file));
+        } else if (!out->unusable) {
+            out->unusable = mem_strdup(buf_str(&file));
         }
     }
     (void)closedir(stream);
@@ -138,6 +138,6 @@ void hook_list_done(struct hook_list *l)
         mem_free(l->paths[i]);
     }
     mem_free(l->paths);
-    mem_free(l->idle);
+    mem_free(l->unusable);
     *l = (struct hook_list){0};
 }

@@ -10,14 +10,14 @@ struct hook_list { /* zeroed: empty */
     uint32_t count;
     char **paths; /* owned */
     char
-        *idle; /* a file that is not executable, or a link to nothing; owned; NULL: there is none */
+        *unusable; /* a file that is not executable, or a link to nothing; owned; NULL: there is none */
 };
 
 /* Lists the hooks at `path`: the executable files of a directory in byte order of their names, or
  * one executable file. Returns 0, or -RD_EUSAGE if the path is neither. The previous content of
  * `out` is freed. */
 int hook_list_make(const char *path, struct hook_list *out, struct ctl_error *e);
-/* what is wrong with `idle`, and the remedy */
+/* what is wrong with `unusable`, and the remedy */
 const char *hook_list_trouble(const struct hook_list *l);
 void hook_list_add(struct hook_list *l, const char *path);
 bool hook_list_has(const struct hook_list *l, const char *path);

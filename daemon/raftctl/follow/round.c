@@ -15,7 +15,7 @@ enum { AGAIN_MIN_MS = 1000, AGAIN_MAX_MS = 30000 };
 
 void round_init(struct round *r, const char *path)
 {
-    *r = (struct round){.path = path, .again = UINT64_MAX};
+    *r = (struct round){.path = path, .retry_at = UINT64_MAX};
 }
 
 void round_done(struct round *r)
@@ -27,28 +27,28 @@ void round_done(struct round *r)
 
 /* ---- Reporting on a hook ---- */
 
-static uint64_t wait_again_ms(const struct round *r)
+static uint64_t next_retry_delay_ms(const struct round *r)
 {
-    return min_u64(max_u64(r->again_ms * 2, AGAIN_MIN_MS), AGAIN_MAX_MS);
+    return min_u64(max_u64(r->retry_delay_ms * 2, AGAIN_MIN_MS), AGAIN_MAX_MS);
 }
 
-static void complain(const struct round *r, const char *what)
+static void warn_with_retry(const struct round *r, const char *what)
 {
     ctl_warn("follow", "%s%s%s", what, r->stops ? "" : "; again in ",
-             r->stops ? "" : human_duration_text(wait_again_ms(r)).text);
+             r->stops ? "" : human_duration_text(next_retry_delay_ms(r)).text);
 }
 
 /* Warns that the current hook has failed, as in "/etc/raftd/hooks.d/50-x (leader, term 7) WHAT:
  * WHY", and lists it for a retry. */
 static void fail_hook(struct round *r, const char *what, const char *why)
 {
-    const char *number = lock_state_is(r->state) ? "fence" : "term";
+    const char *number = answer_is_lock_state(r->state) ? "fence" : "term";
     struct buf text = BUF_INIT;
 
     buf_printf(&text, "%s (%s, %s %" PRIu64 ") %s: %s", r->list.paths[r->at],
                answer_or_dash(r->state, "state"), number, answer_number(r->state, number, 0), what,
                why);
-    complain(r, buf_str(&text));
+    warn_with_retry(r, buf_str(&text));
     buf_done(&text);
     hook_list_add(&r->failed, r->list.paths[r->at]);
 }
@@ -91,11 +91,11 @@ static void open_round(struct round *r)
     struct ctl_error e;
 
     r->open = true;
-    r->again = UINT64_MAX;
+    r->retry_at = UINT64_MAX;
     r->at = 0;
-    r->unlisted = hook_list_make(r->path, &all, &e) != 0;
-    if (r->unlisted) {
-        complain(r, e.message);
+    r->listing_failed = hook_list_make(r->path, &all, &e) != 0;
+    if (r->listing_failed) {
+        warn_with_retry(r, e.message);
     }
     hook_list_done(&r->list);
     for (uint32_t i = 0; i < all.count; i++) {
@@ -112,7 +112,7 @@ void round_begin(struct round *r, json_t *state)
     r->event = r->state ? "change" : "start";
     json_decref(r->state);
     r->state = json_incref(state);
-    r->again_ms = 0;
+    r->retry_delay_ms = 0;
     hook_list_done(&r->failed);
     open_round(r);
 }
@@ -126,8 +126,8 @@ static void start_next(struct round *r)
         return;
     }
     r->open = false;
-    r->again_ms = r->failed.count || r->unlisted ? wait_again_ms(r) : 0;
-    r->again = r->again_ms ? mono_now_ms() + r->again_ms : UINT64_MAX;
+    r->retry_delay_ms = r->failed.count || r->listing_failed ? next_retry_delay_ms(r) : 0;
+    r->retry_at = r->retry_delay_ms ? mono_now_ms() + r->retry_delay_ms : UINT64_MAX;
 }
 
 static int finish_hook(struct round *r, struct ctl_error *e)
@@ -156,7 +156,7 @@ int round_step(struct round *r, struct ctl_error *e)
     if (r->stops) {
         return code;
     }
-    if (!r->open && mono_now_ms() >= r->again) {
+    if (!r->open && mono_now_ms() >= r->retry_at) {
         open_round(r);
     }
     if (r->open && !r->hook.runs) {
@@ -168,12 +168,12 @@ int round_step(struct round *r, struct ctl_error *e)
 void round_stop(struct round *r, uint64_t ms)
 {
     r->stops = true;
-    runner_limit(&r->hook, ms);
+    runner_shorten_limit(&r->hook, ms);
 }
 
 uint64_t round_deadline(const struct round *r)
 {
     uint64_t due = runner_due(&r->hook);
 
-    return r->open || r->stops || due < r->again ? due : r->again;
+    return r->open || r->stops || due < r->retry_at ? due : r->retry_at;
 }

@@ -57,7 +57,7 @@ static int take_reply(struct follow_stream *s, const struct admin_reply *reply, 
     }
     if (reply->code) {
         s->is_refused = s->lock && (reply->code == -RD_EINVALID || reply->code == -RD_EPERMISSION);
-        return command_refused(command_find(s->ctl->commands, "watch"), reply, e);
+        return command_fail_refused(command_find(s->ctl->commands, "watch"), reply, e);
     }
     json_t *received = client_json(reply);
     if (json_is_object(received)) {

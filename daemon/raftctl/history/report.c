@@ -133,7 +133,7 @@ static bool keep_end(struct buf *text, size_t size)
 static bool run_part(const struct report *r, const struct report_part *p, struct runner *run,
                      struct buf *text)
 {
-    mono_ms note_at = ctl_deadline(PROGRESS_UNHEARD_MS);
+    mono_ms note_at = ctl_deadline(PROGRESS_NO_REPORT_MS);
     bool is_whole = true;
 
     runner_start(

@@ -51,7 +51,7 @@ static void put_problem(const json_t *answer, const json_t *problem, struct buf 
         buf_printf(out, "%s%s%s %s", answer_or_dash(problem, "code"), subject ? " of " : "",
                    subject ? subject : "", has_ended ? "lasted" : "has lasted");
     }
-    buf_printf(out, " for %s%s%s", answer_says(problem, "end_unseen") ? "at least " : "",
+    buf_printf(out, " for %s%s%s", answer_is_true(problem, "end_unseen") ? "at least " : "",
                length_of(problem, "length_ms").text, has_ended ? "" : " so far");
     if (answer_is(problem, "consequence_of", "no_quorum")) {
         buf_put_str(out, ", because the cluster had no quorum");
@@ -78,7 +78,7 @@ static void put_result(const json_t *record, struct buf *out)
     } else if (answer_is(record, "result", "failed")) {
         buf_printf(out, "failed after %s with exit status %s%s%s", length_of(record, "took_ms").text,
                    answer_digits(record, "status").text, error ? ", " : "", error ? error : "");
-    } else if (answer_says(record, "member_left")) {
+    } else if (answer_is_true(record, "member_left")) {
         buf_put_str(out, "that member has left the cluster, and has reported no result");
     } else {
         buf_put_str(out, "no result is known");
@@ -144,7 +144,7 @@ static json_t *events_of(const json_t *answer)
             (void)json_array_append_new(
                 events,
                 json_pack("{s:o,s:s,s:s}", "at_ms",
-                          ctl_number(answer_number(row, sources[i].time, 0)), "kind",
+                          ctl_json_number(answer_number(row, sources[i].time, 0)), "kind",
                           sources[i].kind ? sources[i].kind : answer_or_dash(row, "severity"),
                           "text", buf_str(&text)));
         }

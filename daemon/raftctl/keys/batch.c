@@ -157,8 +157,8 @@ static int run_words(struct command_batch *b, const struct shell_words *words, s
                   : parse(b->ctl->commands, words, &inv, &why)) {
         return refuse(b, &why, e);
     }
-    inv.is_line = true;
-    if (pipeline_takes(&inv)) {
+    inv.is_batch_line = true;
+    if (pipeline_accepts(&inv)) {
         return pipeline_send(b->pipeline, &inv, b->lines.number, e);
     }
     int code = pipeline_drain(b->pipeline, e);

@@ -38,7 +38,7 @@ struct text_parser {
 
 /* ---- The size of the input, which may be endless ---- */
 
-int quota_ask(struct ctl *ctl, struct state_quota *out, struct ctl_error *e)
+int state_quota_read(struct ctl *ctl, struct state_quota *out, struct ctl_error *e)
 {
     json_t *status = command_query(ctl, "status", (struct admin_request){0}, e);
     const json_t *disk = json_object_get(status, "disk");
@@ -58,7 +58,7 @@ static int check_size(const struct text_parser *l, uint64_t size, uint64_t times
     if (size <= SMALL_SIZE || l->list->force) {
         return 0;
     }
-    if (quota_ask(l->ctl, &quota, e)) {
+    if (state_quota_read(l->ctl, &quota, e)) {
         return e->code;
     }
     return size / times <= max_u64(quota.max, quota.used)

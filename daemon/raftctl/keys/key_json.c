@@ -214,7 +214,7 @@ static int take_list(struct key_json_reader *r, json_t *list)
     for (size_t i = 0; code == 0 && i < json_array_size(kvs); i++) {
         code = take_key(r, json_array_get(kvs, i), is_etcd);
     }
-    if (answer_says(list, "more")) {
+    if (answer_is_true(list, "more")) {
         r->cut = json_incref(list);
         r->cut_line = r->line;
     }

@@ -16,7 +16,7 @@ static void put_name(const void *key, size_t size, struct buf *out)
     buf_put_str(out, size > NAME_SIZE_MAX ? "..." : "");
 }
 
-int key_list_blame(const struct key_list *l, const struct key_item *item, struct ctl_error *e)
+int key_list_locate_error(const struct key_list *l, const struct key_item *item, struct ctl_error *e)
 {
     struct buf name = BUF_INIT;
 
@@ -40,7 +40,7 @@ static int check(const struct buf *key, const struct buf *value, struct ctl_erro
     if (value->size > STATE_VALUE_MAX) {
         return ctl_fail(e, -RD_ETOO_LARGE, "a value has at most 1 MiB, not %zu bytes", value->size);
     }
-    if (own_is_key(key->data, key->size)) {
+    if (is_internal_key(key->data, key->size)) {
         return ctl_fail(e, -RD_EINVALID,
                         "keys that begin with a zero byte and raftd/ are raftd's own");
     }
@@ -64,8 +64,8 @@ int key_list_add(struct key_list *l, const struct buf *key, const struct buf *va
     const struct key_item item = {.key = blob_copy(key->data, key->size),
                                   .value = blob_copy(value->data, value->size),
                                   .place = place,
-                                  .times = 1};
-    const int code = check(key, value, e) ? key_list_blame(l, &item, e) : 0;
+                                  .occurrences = 1};
+    const int code = check(key, value, e) ? key_list_locate_error(l, &item, e) : 0;
 
     if (code == 0) {
         l->items = mem_grow(l->items, l->count, &l->capacity, sizeof *l->items);
@@ -81,7 +81,7 @@ int key_list_refuse(struct key_list *l, uint64_t place, struct ctl_error *e)
 {
     if (l->force) {
         ctl_warn("import", "skipped %s", e->message);
-        l->unfit++;
+        l->rejected++;
         return 0;
     }
     (void)ctl_fail(e, e->code, "%s; nothing was imported. --force skips such keys", e->message);
@@ -127,7 +127,7 @@ void key_list_drop_finished(struct key_list *l)
     uint32_t kept = 0;
 
     for (uint32_t k = 0; k < l->count; k++) {
-        if (l->items[k].times) {
+        if (l->items[k].occurrences) {
             l->items[kept++] = l->items[k];
         } else {
             l->size -= item_size(&l->items[k]);
@@ -145,8 +145,8 @@ void key_list_drop_repeated(struct key_list *l)
     qsort(l->items, l->count, sizeof *l->items, by_key);
     for (struct key_item *item = l->items + 1; item < l->items + l->count; item++) {
         if (key_order(item[-1].key, item->key) == 0) {
-            item->times += item[-1].times;
-            item[-1].times = 0;
+            item->occurrences += item[-1].occurrences;
+            item[-1].occurrences = 0;
         }
     }
     qsort(l->items, l->count, sizeof *l->items, by_place);

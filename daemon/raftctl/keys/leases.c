@@ -43,7 +43,7 @@ static int take_page(struct ctl *ctl, const struct command *command, struct admi
 
     if (page && (req->lease ? json_array_append(all, page)
                             : json_array_extend(all, json_object_get(page, "leases")))) {
-        code = command_unreadable(ctl, e);
+        code = command_fail_unreadable(ctl, e);
     }
     req->after_set = last != NULL;
     if (code == 0 && last) {
@@ -106,7 +106,7 @@ static void put_keys(const json_t *lease, size_t count_max, struct buf *out)
             terminal_escaped(out, json_string_value(key), json_string_length(key));
         }
     }
-    if (count > count_max || answer_says(lease, "more_keys")) {
+    if (count > count_max || answer_is_true(lease, "more_keys")) {
         buf_put_str(out, " ...");
     }
 }

@@ -70,7 +70,7 @@ bool pipeline_lost(const struct pipeline *p)
     return p->lost;
 }
 
-bool pipeline_takes(const struct invocation *inv)
+bool pipeline_accepts(const struct invocation *inv)
 {
     bool writes = strcmp(inv->command->name, "put") == 0 || strcmp(inv->command->name, "del") == 0;
 
@@ -112,19 +112,19 @@ static void fail_all(struct pipeline *p, int code, const struct ctl_error *cause
             continue;
         }
         if (code) {
-            (void)command_unanswered(p->ctl, s->command, code, &why);
+            (void)command_fail_unanswered(p->ctl, s->command, code, &why);
         }
         fail(s, &why);
     }
     p->lost = true;
 }
 
-static void take(struct pipeline *p, const struct admin_reply *reply)
+static void handle_reply(struct pipeline *p, const struct admin_reply *reply)
 {
     struct ctl_error why = {0};
 
     if (client_is_refusal(reply)) {
-        (void)command_reply(p->ctl, sent_at(p, 0)->command, reply, NULL, &why);
+        (void)command_handle_reply(p->ctl, sent_at(p, 0)->command, reply, NULL, &why);
         fail_all(p, 0, &why);
         return;
     }
@@ -137,7 +137,7 @@ static void take(struct pipeline *p, const struct admin_reply *reply)
             continue; /* this also skips a late answer to a request that has failed */
         }
         s->is_answered = true;
-        if (command_reply(p->ctl, s->command, reply, &s->answer, &why)) {
+        if (command_handle_reply(p->ctl, s->command, reply, &s->answer, &why)) {
             fail(s, &why);
         }
         return;
@@ -152,10 +152,10 @@ static void receive(struct pipeline *p)
     int code = client_receive(p->ctl->client, first->deadline, &reply, &why);
 
     if (code == 0) {
-        take(p, &reply);
+        handle_reply(p, &reply);
         admin_reply_done(&reply);
     } else if (code == -RD_ETIMEOUT) {
-        (void)command_unanswered(p->ctl, first->command, code, &why);
+        (void)command_fail_unanswered(p->ctl, first->command, code, &why);
         fail(first, &why);
     } else {
         fail_all(p, code, &why);
@@ -199,7 +199,7 @@ static bool is_on_its_way(struct pipeline *p, const struct blob *key)
     return false;
 }
 
-static void hand_over(struct pipeline *p, struct admin_request *req, struct pending_request *s)
+static void send_request(struct pipeline *p, struct admin_request *req, struct pending_request *s)
 {
     struct ctl *ctl = p->ctl;
     struct ctl_error why = {0};
@@ -227,7 +227,7 @@ static void hand_over(struct pipeline *p, struct admin_request *req, struct pend
 
 /* Queues a request and sends it, after waiting for space in the pipeline. If `refused` is not NULL,
  * the request is not sent, and is answered with that error in its turn. */
-static int take_on(struct pipeline *p, const struct command *command, struct admin_request *req,
+static int enqueue_request(struct pipeline *p, const struct command *command, struct admin_request *req,
                    uint64_t line, struct ctl_error *refused, struct ctl_error *e)
 {
     const size_t size = req->value ? req->value->size : 0;
@@ -246,7 +246,7 @@ static int take_on(struct pipeline *p, const struct command *command, struct adm
     if (refused) {
         fail(s, refused);
     } else {
-        hand_over(p, req, s);
+        send_request(p, req, s);
     }
     return 0;
 }
@@ -257,16 +257,16 @@ int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t lin
     struct admin_request req = {0};
     struct ctl_error why = {0};
     int refused = inv->command->fill(inv, &req, &why);
-    int code = take_on(p, inv->command, &req, line, refused ? &why : NULL, e);
+    int code = enqueue_request(p, inv->command, &req, line, refused ? &why : NULL, e);
 
     admin_request_done(&req);
     return code;
 }
 
-int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req,
+int pipeline_send_request(struct pipeline *p, const char *command, struct admin_request *req,
                  struct ctl_error *e)
 {
-    int code = take_on(p, command_find(p->ctl->commands, command), req, 0, NULL, e);
+    int code = enqueue_request(p, command_find(p->ctl->commands, command), req, 0, NULL, e);
 
     admin_request_done(req);
     return code;

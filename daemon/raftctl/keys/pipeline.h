@@ -22,7 +22,7 @@ struct pipeline *pipeline_new(struct ctl *ctl, pipeline_answer *answer, void *ar
 void pipeline_free(struct pipeline *p); /* Frees the pipeline, which may be NULL. */
 
 /* Returns true if this command can be sent before earlier ones are answered. */
-bool pipeline_takes(const struct invocation *inv);
+bool pipeline_accepts(const struct invocation *inv);
 
 /* Sends the command of input line `line`, after waiting for earlier answers if necessary. Returns
  * 0, or the error code of the answer callback. */
@@ -30,7 +30,7 @@ int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t lin
                   struct ctl_error *e);
 
 /* Sends a request for the named command like pipeline_send(), and frees what the request owns. */
-int pipeline_ask(struct pipeline *p, const char *command, struct admin_request *req,
+int pipeline_send_request(struct pipeline *p, const char *command, struct admin_request *req,
                  struct ctl_error *e);
 
 /* Waits for all answers. Returns 0, or the error code of the answer callback. */

@@ -46,13 +46,13 @@ static int print_complete(struct resumable_stream *stream, const json_t *reply, 
     uint64_t revision = answer_number(reply, "revision", 0);
     const char *cluster = answer_text(reply, "cluster_id");
 
-    w->lines.size = stream->is_away ? 0 : w->lines.size;
+    w->lines.size = stream->is_interrupted ? 0 : w->lines.size;
     size_t complete = w->lines_revision <= revision ? w->lines.size : 0;
     ANSWER_FOREACH (event, json_object_get(reply, "events")) {
         put_event(w, event);
         complete = w->lines_revision <= revision ? w->lines.size : complete;
     }
-    if (stream->is_away || (!stream->has_begun && isatty(STDERR_FILENO))) {
+    if (stream->is_interrupted || (!stream->has_begun && isatty(STDERR_FILENO))) {
         ctl_note(w->ctl, "watching after revision %" PRIu64, revision);
     }
     if (cluster) { /* a revision means nothing in another cluster */
@@ -69,7 +69,7 @@ int watch_key_run(struct ctl *ctl, const struct invocation *inv, struct ctl_erro
 {
     struct watch_printer w = {.ctl = ctl};
     struct resumable_stream stream = {.ctl = ctl,
-                             .take = print_complete,
+                             .on_reply = print_complete,
                              .user = &w,
                              .command = inv->command,
                              .request = {.command = "watch-key",
@@ -81,7 +81,7 @@ int watch_key_run(struct ctl *ctl, const struct invocation *inv, struct ctl_erro
     int code = stream.request.prefix ? fill_list(inv, &stream.request, e)
                                      : fill_with_key(inv, &stream.request, e);
 
-    code = code ? code : resumed_run(&stream, e);
+    code = code ? code : resumable_stream_run(&stream, e);
     buf_done(&w.lines);
     return code;
 }

@@ -16,21 +16,21 @@ void clients_done(struct clients *c)
         mem_free(c->groups[i].name);
     }
     mem_free(c->groups);
-    json_decref(c->places);
+    json_decref(c->index_by_name);
     *c = (struct clients){0};
 }
 
 static struct client_group *find_group(const struct clients *c, const char *name)
 {
-    const uint64_t place = answer_number(c->places, name, c->count);
+    const uint64_t place = answer_number(c->index_by_name, name, c->count);
 
     return place < c->count ? &c->groups[place] : NULL;
 }
 
 static struct client_group *add_group(struct clients *c, const char *name)
 {
-    c->places = c->places ? c->places : json_object();
-    (void)json_object_set_new(c->places, name, ctl_number(c->count));
+    c->index_by_name = c->index_by_name ? c->index_by_name : json_object();
+    (void)json_object_set_new(c->index_by_name, name, ctl_json_number(c->count));
     c->groups = mem_grow(c->groups, c->count, &c->capacity, sizeof *c->groups);
     c->groups[c->count] = (struct client_group){.name = mem_strdup(name)};
     return &c->groups[c->count++];
@@ -87,7 +87,7 @@ static void count_lease(struct clients *c, const json_t *lease, uint64_t waited_
     uint64_t id;
 
     if (units_parse_hex_id(text, &id) ||
-        !presence_is_shown(ttl_ms, answer_number(lease, "remaining_ms", 0),
+        !presence_lease_counts(ttl_ms, answer_number(lease, "remaining_ms", 0),
                            c->began ? waited_ms : ttl_ms)) {
         return;
     }
@@ -170,7 +170,7 @@ static bool is_of_application(const struct client_group *g)
     return !g->is_queue && g->found.ttl_ms && g->found.ttl_ms <= ABSENCE_LIMIT_MS;
 }
 
-const char *clients_of_application(const struct clients *c)
+const char *clients_application_directory(const struct clients *c)
 {
     for (uint32_t i = 0; i < c->count; i++) {
         if (is_of_application(&c->groups[i])) {
@@ -221,8 +221,8 @@ json_t *clients_encode(const struct clients *c)
         const struct client_group *g = &c->groups[i];
 
         (void)json_object_set_new(groups, g->name,
-                                  json_pack("{s:o,s:o,s:b}", "count", ctl_number(g->found.count),
-                                            "sum", ctl_number(g->found.sum), "queue", g->is_queue));
+                                  json_pack("{s:o,s:o,s:b}", "count", ctl_json_number(g->found.count),
+                                            "sum", ctl_json_number(g->found.sum), "queue", g->is_queue));
     }
     return groups;
 }
@@ -240,7 +240,7 @@ void clients_decode(struct clients *c, json_t *groups)
     {
         struct client_group *g = add_group(c, name);
 
-        g->is_queue = answer_says(row, "queue");
+        g->is_queue = answer_is_true(row, "queue");
         g->absence.before = (struct presence){.count = (uint32_t)answer_number(row, "count", 0),
                                               .sum = (uint32_t)answer_number(row, "sum", 0)};
     }

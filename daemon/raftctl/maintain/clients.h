@@ -22,7 +22,7 @@ struct client_group {
 struct clients { /* all zeros: there are none */
     struct client_group *groups;
     uint32_t count, capacity;
-    json_t *places;                   /* maps a name to its index in `groups` */
+    json_t *index_by_name;                   /* maps a name to its index in `groups` */
     mono_ms began;                    /* when the wait for their return began; 0: not yet */
     const struct client_group *worst; /* in the last poll; NULL if all are back */
 };
@@ -34,7 +34,7 @@ void clients_done(struct clients *c);
 int clients_count(struct clients *c, struct drain *d, const struct cluster_view *v,
                   const struct duties *duties, struct ctl_error *e);
 /* Returns the first counted directory whose keys seem to belong to an application, or NULL. */
-const char *clients_of_application(const struct clients *c);
+const char *clients_application_directory(const struct clients *c);
 /* Returns the key directory of an application that has only one client, or NULL if none is known.
  * `c` has to be empty, and owns the result. */
 const char *clients_find_lone(struct clients *c, struct drain *d);

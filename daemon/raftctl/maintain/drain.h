@@ -15,11 +15,11 @@ enum { DRAIN_REMAINS = 1, DRAIN_UNDER_WAY = 5 }; /* exit statuses */
 struct drain_state_info {
     const char *name, *text; /* the state's name in JSON; the beginning of its message */
     int status;
-    enum maintenance_locks outlook;
+    enum maintenance_locks locks_state;
     enum obstacle obstacle;
     const char *after_proof; /* if set, the proof time and this string follow `text` */
 };
-extern const struct drain_state_info drain_meanings[DEPARTURE_STATES];
+extern const struct drain_state_info drain_states[DEPARTURE_STATES];
 
 struct drain_row { /* a lock that the member has held or waited for */
     char *label, *message;
@@ -28,7 +28,7 @@ struct drain_row { /* a lock that the member has held or waited for */
     struct departure departure;
     enum departure_state state;
     enum obstacle obstacle; /* the obstacle that `state` causes */
-    uint64_t recalled; /* fencing token of the last holder that was asked to give the lock back */
+    uint64_t recalled_fence; /* fencing token of the last holder that was asked to give the lock back */
     bool is_shown;     /* before the member is drained, only the locks that cannot move are shown */
     bool has_left;     /* the member has released the lock, and any SIGKILL has been reported */
     bool is_reported;      /* the caller has printed `message`; a new message clears it */
@@ -40,7 +40,7 @@ struct drain { /* set the first three fields, and zero the others */
     enum planned_step step;
     uint32_t member;
     uint32_t leader; /* only `maintain` sets it; 0: none is known */
-    bool is_set;     /* the member is drained. Until then, a poll only checks the locks */
+    bool is_drained;     /* the member is drained. Until then, a poll only checks the locks */
     mono_ms noticed_at;
     bool has_reported_slow_check; /* a slow check has been reported */
     bool is_checked;        /* a standing check applies to this host */
@@ -48,9 +48,9 @@ struct drain { /* set the first three fields, and zero the others */
     struct locks_view list;
     struct drain_row *rows;
     uint32_t count, capacity;
-    json_t *places;                 /* maps a label to its index in `rows` */
+    json_t *index_by_label;                 /* maps a label to its index in `rows` */
     int status;                     /* the highest exit status among the rows that are shown */
-    enum maintenance_locks outlook; /* the worst state among those rows */
+    enum maintenance_locks locks_state; /* the worst state among those rows */
     uint32_t obstacles;
     /* holders with this or a higher fencing token came after the first poll */
     uint64_t later_fence;
@@ -78,14 +78,14 @@ void drain_put_proof(struct buf *out, const char *after);
 /* Returns true if this is a maintenance that may stop a service that has no standby. */
 bool drain_stops_services(const struct drain *d);
 
-void drain_forget(struct drain *d); /* Drops the state of all tracked locks. */
+void drain_forget_locks(struct drain *d); /* Drops the state of all tracked locks. */
 void drain_done(struct drain *d);
 
 /* Returns the timeout for one request or check, in ms. */
 uint32_t drain_timeout_ms(const struct drain *d);
 /* Sends a request to raftd, and releases the request's key. Returns the answer, which the caller
  * owns, or NULL with the error. */
-json_t *drain_ask(struct drain *d, struct admin_request req, struct ctl_error *e);
+json_t *drain_request(struct drain *d, struct admin_request req, struct ctl_error *e);
 /* Sends a request to raftd and discards the answer. This and the next five functions return 0, or a
  * negative code and the error. */
 int drain_send_command(struct drain *d, struct admin_request req, struct ctl_error *e);
@@ -95,17 +95,17 @@ int drain_catch_up(struct drain *d, struct ctl_error *e);
 /* Creates the lease of a removal's drain, or renews it if that is due. */
 int drain_keep_lease(struct drain *d, struct ctl_error *e);
 /* Reads all locks into `d->list`, without moving any. */
-int drain_list(struct drain *d, struct ctl_error *e);
+int drain_list_locks(struct drain *d, struct ctl_error *e);
 /* Reads all locks, and asks the member's holders to step down. It waits for no program, so all
  * programs stop in parallel. */
 int drain_poll_locks(struct drain *d, struct ctl_error *e);
 
 /* Returns true if the service under this lock would have nowhere to run without the drained
  * member. */
-bool drain_strands(const struct drain *d, const struct listed_lock *lock);
+bool drain_strands_service(const struct drain *d, const struct listed_lock *lock);
 /* Returns true if no standby has kept this lock, and `d->list` shows that the drained member has
  * not got it back. */
-bool drain_misses(const struct drain *d, const struct drain_row *row);
+bool drain_lock_is_lost(const struct drain *d, const struct drain_row *row);
 /* Asks raftd to move each lock that no standby has kept back to the member. */
 void drain_reclaim(struct drain *d);
 

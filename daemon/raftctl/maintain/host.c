@@ -25,7 +25,7 @@
 
 enum { POLL_MS = 10, ASK_MS = 30000 };
 
-static const int endings[] = {SIGHUP, SIGINT, SIGTERM, 0};
+static const int termination_signals[] = {SIGHUP, SIGINT, SIGTERM, 0};
 
 static int status_of(pid_t pid)
 {
@@ -82,9 +82,9 @@ static sigset_t awaited_signals(void)
     sigset_t set = ctl_signals((const int[]){SIGCHLD, 0});
     struct sigaction now;
 
-    for (size_t i = 0; endings[i]; i++) {
-        if (sigaction(endings[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN) {
-            (void)sigaddset(&set, endings[i]);
+    for (size_t i = 0; termination_signals[i]; i++) {
+        if (sigaction(termination_signals[i], NULL, &now) == 0 && now.sa_handler != SIG_IGN) {
+            (void)sigaddset(&set, termination_signals[i]);
         }
     }
     return set;
@@ -92,7 +92,7 @@ static sigset_t awaited_signals(void)
 
 /* Forwards the last received signal to the child, unless it has got it already. raftctl also
  * becomes a subreaper, because a shell dies of a signal without passing it on to its children. */
-static void pass_on(const struct signal_relay *r, pid_t pid)
+static void forward_signal(const struct signal_relay *r, pid_t pid)
 {
     if (r->number) {
         (void)prctl(PR_SET_CHILD_SUBREAPER, 1UL);
@@ -113,12 +113,12 @@ static int relay_until_end(struct signal_relay *r, pid_t pid)
 {
     siginfo_t info;
 
-    pass_on(r, pid);
+    forward_signal(r, pid);
     while (!has_ended(pid)) {
         if (sigwaitinfo(&r->awaited, &info) > 0 && info.si_signo != SIGCHLD) {
             r->number = info.si_signo;
             r->has_spread = info.si_signo == SIGINT && info.si_code == SI_KERNEL;
-            pass_on(r, pid);
+            forward_signal(r, pid);
         }
     }
     return status_of(pid);
@@ -179,7 +179,7 @@ static struct runner_task task_of(const char *const *argv, uint64_t limit_ms)
 static bool passes(struct drain *d, const char *const *argv, struct buf *why, bool *has_output)
 {
     const struct runner_task task = task_of(argv, drain_timeout_ms(d));
-    const mono_ms slow_at = ctl_deadline(PROGRESS_UNHEARD_MS);
+    const mono_ms slow_at = ctl_deadline(PROGRESS_NO_REPORT_MS);
     struct runner r;
 
     runner_start(&r, &task);
@@ -204,7 +204,7 @@ static bool passes(struct drain *d, const char *const *argv, struct buf *why, bo
     return r.end.status == 0;
 }
 
-bool host_passes(struct drain *d, const char *script, struct buf *why)
+bool host_passes_script(struct drain *d, const char *script, struct buf *why)
 {
     why->size = 0;
     buf_put_str(why, "--check");
@@ -256,10 +256,10 @@ static bool list_checks(const char *directory, struct hook_list *checks, struct 
         buf_printf(why, "%s is no directory that this user can read", directory);
         return false;
     }
-    if (checks->idle) {
-        buf_printf(why, "the check %s %s", checks->idle, hook_list_trouble(checks));
+    if (checks->unusable) {
+        buf_printf(why, "the check %s %s", checks->unusable, hook_list_trouble(checks));
     }
-    return !checks->idle;
+    return !checks->unusable;
 }
 
 static int by_name(const void *a, const void *b)
@@ -323,26 +323,26 @@ bool host_passes_checks(struct drain *d, const char *argument, struct buf *why)
 /* Runs a program, and appends its output to `output`, which may be NULL. The program ignores the
  * termination signals, because systemd also signals the processes that appear while it stops a
  * unit. */
-int host_ask(const char *const *argv, uint64_t limit_ms, struct buf *output)
+int host_capture_output(const char *const *argv, uint64_t limit_ms, struct buf *output)
 {
     struct runner_task task = task_of(argv, limit_ms);
     struct runner r;
 
-    task.ignored = ctl_signals(endings);
+    task.ignored = ctl_signals(termination_signals);
     task.output = RUNNER_ONE_PIPE;
     task.text = output;
     runner_run(&r, &task);
     return r.end.is_late ? -RD_ETIMEOUT : r.end.status ? -RD_EINVALID : 0;
 }
 
-static int run_question(const char *script, struct buf *output)
+static int run_script(const char *script, struct buf *output)
 {
-    return host_ask((const char *[]){"sh", "-c", script, NULL}, ASK_MS, output);
+    return host_capture_output((const char *[]){"sh", "-c", script, NULL}, ASK_MS, output);
 }
 
-static bool ask(const char *script, struct buf *output)
+static bool script_succeeds(const char *script, struct buf *output)
 {
-    return run_question(script, output) == 0;
+    return run_script(script, output) == 0;
 }
 
 /* Runs a script that tests for an obstacle to a reboot, and returns true if it exits with 0. A
@@ -350,7 +350,7 @@ static bool ask(const char *script, struct buf *output)
 static bool ask_before_reboot(const char *program, const char *script, struct buf *output,
                               struct buf *why)
 {
-    const int code = run_question(script, output);
+    const int code = run_script(script, output);
 
     if (code == -RD_ETIMEOUT) {
         buf_printf(why, "%s has not said within %s whether this host can reboot", program,
@@ -415,7 +415,7 @@ void host_put_if_raftd_stays_down(struct buf *why)
 uint64_t host_soft_reboots(uint64_t unknown)
 {
     struct buf text = BUF_INIT;
-    const uint64_t count = ask("systemctl show --value -p SoftRebootsCount", &text)
+    const uint64_t count = script_succeeds("systemctl show --value -p SoftRebootsCount", &text)
                                ? strtoull(buf_str(&text), NULL, 10)
                                : unknown;
 
@@ -427,7 +427,7 @@ uint64_t host_soft_reboots(uint64_t unknown)
  * knows of a shutdown that an inhibitor delays. */
 bool host_shuts_down(void)
 {
-    return ask("test -e /run/systemd/shutdown/scheduled || " ASK_LOGIND
+    return script_succeeds("test -e /run/systemd/shutdown/scheduled || " ASK_LOGIND
                "PreparingForShutdown | grep -qx 'b true' || "
                "systemctl is-system-running | grep -qx stopping",
                NULL);

@@ -13,7 +13,7 @@
 int host_run(char *const *argv);
 /* Runs the script of --check. Returns false and sets `why` if it fails or exceeds drain_timeout_ms().
  * A signal that interruption.h catches ends the script. */
-bool host_passes(struct drain *d, const char *script, struct buf *why);
+bool host_passes_script(struct drain *d, const char *script, struct buf *why);
 /* Runs all standing checks (maintain.d) of this host with `argument`. Returns false and sets `why`
  * if a check fails or times out. */
 bool host_passes_checks(struct drain *d, const char *argument, struct buf *why);
@@ -21,7 +21,7 @@ bool host_passes_checks(struct drain *d, const char *argument, struct buf *why);
 const char *host_checks_directory(void);
 
 /* Runs a program, and appends its output. Returns 0, -RD_ETIMEOUT, or -RD_EINVALID if it fails. */
-int host_ask(const char *const *argv, uint64_t limit_ms, struct buf *output);
+int host_capture_output(const char *const *argv, uint64_t limit_ms, struct buf *output);
 
 /* Returns true, and describes the work in the empty `why`, if a reboot would interrupt other work.
  * The next function describes a raftd unit that would not start after a reboot. For both, a system

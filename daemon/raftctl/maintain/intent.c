@@ -10,15 +10,15 @@
 enum { INTENT_MS = 24 * 3600 * 1000 };
 
 /* Sends a request about the key, and takes the lease from the answer if the key has our value. */
-static int ask(struct replacement_intent *i, struct drain *d, struct admin_request req, struct ctl_error *e)
+static int request_key(struct replacement_intent *i, struct drain *d, struct admin_request req, struct ctl_error *e)
 {
     static const char key[] = "raftd-replacement";
     const bool writes = req.value != NULL;
 
     req.key = blob_copy(key, strlen(key));
-    json_t *answer = drain_ask(d, req, e);
+    json_t *answer = drain_request(d, req, e);
     if (!answer) {
-        return ctl_may_pass(e->code) ? e->code : 0;
+        return ctl_is_transient(e->code) ? e->code : 0;
     }
     if (writes || answer_is(answer, "value", i->text)) {
         (void)units_parse_hex_id(answer_or_dash(answer, "lease"), &i->lease);
@@ -40,7 +40,7 @@ int intent_read(struct replacement_intent *i, struct drain *d, const struct clus
     }
     (void)snprintf(i->text, sizeof i->text, "node %" PRIu32 " replaces node %" PRIu32 " %s",
                    newcomer, member->id, member->store ? member->store : "-");
-    return ask(i, d, (struct admin_request){.command = "get"}, e);
+    return request_key(i, d, (struct admin_request){.command = "get"}, e);
 }
 
 int intent_store(struct replacement_intent *i, struct drain *d, struct ctl_error *e)
@@ -48,7 +48,7 @@ int intent_store(struct replacement_intent *i, struct drain *d, struct ctl_error
     if (!i->text[0] || i->lease) {
         return 0;
     }
-    return ask(i, d,
+    return request_key(i, d,
                (struct admin_request){.command = "put-leased",
                                       .value = blob_copy(i->text, strlen(i->text)),
                                       .ttl_ms = INTENT_MS},

@@ -78,7 +78,7 @@ static json_t *environment_of_process(pid_t pid)
     return environment;
 }
 
-bool launch_changes(const struct launch *launch, const char *variable)
+bool launch_changes_variable(const struct launch *launch, const char *variable)
 {
     json_t *running = environment_of_process(launch->pid);
     const char *before = answer_text(running, variable),
@@ -120,15 +120,15 @@ static void launch_done(struct launch *launch)
     mem_free(launch->directory);
     mem_free(launch->groups);
     buf_done(&launch->mistake);
-    json_decref(launch->words);
+    json_decref(launch->arguments);
     json_decref(launch->environment);
 }
 
 /* Adds the launch to the list, which takes ownership. The launch is freed instead if it has no
  * command line, or if this process cannot become its user. */
-static void add(struct launches *l, struct launch *launch)
+static void add_launch(struct launches *l, struct launch *launch)
 {
-    if (json_array_size(launch->words) && (geteuid() == 0 || geteuid() == launch->user)) {
+    if (json_array_size(launch->arguments) && (geteuid() == 0 || geteuid() == launch->user)) {
         l->all = mem_grow(l->all, l->count, &l->capacity, sizeof *l->all);
         l->all[l->count++] = *launch;
     } else {
@@ -152,7 +152,7 @@ static bool is_named(const char *path, const char *name)
     return strcmp(slash ? slash + 1 : path, name) == 0;
 }
 
-bool launch_runs(const struct launch *launch, const char *name)
+bool launch_is_program(const struct launch *launch, const char *name)
 {
     return is_named(launch->program, name);
 }
@@ -172,12 +172,12 @@ void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group
     launch.program = mem_strdup(path);
     (void)snprintf(path, sizeof path, "/proc/%d/cwd", pid);
     launch.directory = mem_strdup(path);
-    launch.words = words_of_process(pid, "cmdline");
+    launch.arguments = words_of_process(pid, "cmdline");
     launch.environment = environment_of_process(pid);
     if (accounts_user(NULL, user, &account) == 0) {
         launch.groups = accounts_groups_of(&account, &launch.groups_count);
     }
-    add(l, &launch);
+    add_launch(l, &launch);
 }
 
 /* ---- The environment of a unit ---- */
@@ -248,14 +248,14 @@ static void assign_file(struct launch *launch, const json_t *file, uint64_t limi
     const char *pattern = answer_text(file, "pattern");
     json_t *variables = json_object();
     struct buf text = BUF_INIT;
-    const int code = host_ask((const char *[]){"sh", "-c", script, pattern, NULL}, limit_ms, &text);
+    const int code = host_capture_output((const char *[]){"sh", "-c", script, pattern, NULL}, limit_ms, &text);
 
     assign_all(variables, buf_str(&text), "\n");
     const bool is_text = is_utf8(variables);
     if (is_text) {
         (void)json_object_update(launch->environment, variables);
     }
-    if ((code || !is_text) && !answer_says(file, "is_optional") && !launch->mistake.size) {
+    if ((code || !is_text) && !answer_is_true(file, "is_optional") && !launch->mistake.size) {
         buf_printf(&launch->mistake, "its EnvironmentFile=%s %s. Correct the file or the unit",
                    pattern, code ? "is missing or cannot be read" : "is not UTF-8");
     }
@@ -270,7 +270,7 @@ static void find_environment(const json_t *unit, struct launch *launch, uint64_t
     struct buf text = BUF_INIT;
 
     launch->environment = json_pack("{s:s}", "PATH", SYSTEMD_PATH);
-    if (host_ask((const char *[]){"systemctl", "show-environment", NULL}, limit_ms, &text) == 0) {
+    if (host_capture_output((const char *[]){"systemctl", "show-environment", NULL}, limit_ms, &text) == 0) {
         assign_all(launch->environment, buf_str(&text), "\n");
     }
     assign_all(launch->environment, answer_or_dash(unit, "Environment"), " ");
@@ -385,15 +385,15 @@ static void add_unit(struct launches *l, const json_t *unit, uint64_t limit_ms)
     const bool is_privileged = strstr(between(start, " ; flags=", ";", &part), "privileged") ||
                                strstr(buf_str(&part), "no-setuid");
 
-    if ((launch_runs(&launch, "raftd") || launch_runs(&launch, "raftctl")) &&
+    if ((launch_is_program(&launch, "raftd") || launch_is_program(&launch, "raftctl")) &&
         strcmp(state, "inactive") != 0 && strcmp(state, "failed") != 0 && can_imitate(unit) &&
         (is_privileged || find_account(unit, &launch))) {
         launch.unit = mem_strdup(property(unit, "Id"));
         launch.directory = mem_strdup(directory ? directory : "/");
-        launch.words = words_of_unit(between(start, "argv[]=", " ; flags=", &part), launch.pid);
+        launch.arguments = words_of_unit(between(start, "argv[]=", " ; flags=", &part), launch.pid);
         find_environment(unit, &launch, limit_ms);
     }
-    add(l, &launch);
+    add_launch(l, &launch);
     buf_done(&part);
 }
 
@@ -422,7 +422,7 @@ bool launches_add_units(struct launches *l, uint64_t limit_ms)
         "EnvironmentFiles,WorkingDirectory,User,Group,SupplementaryGroups,AmbientCapabilities,"
         "RootDirectory,RootImage";
     struct buf text = BUF_INIT;
-    const int code = host_ask((const char *[]){"systemctl", "show", properties, "*.service", NULL},
+    const int code = host_capture_output((const char *[]){"systemctl", "show", properties, "*.service", NULL},
                               limit_ms, &text);
     json_t *unit = json_pack("{s:[]}", "files");
 

@@ -13,7 +13,7 @@ struct launch { /* how a program is started; owns all it points to. Its strings 
     char *unit; /* NULL: systemd does not manage the process */
     char *program;       /* a path, or a name in the PATH of `environment` */
     char *directory;     /* the working directory */
-    json_t *words;       /* an array, from argv[0] on */
+    json_t *arguments;       /* an array, from argv[0] on */
     json_t *environment; /* an object */
     struct buf mistake;  /* why systemd would not get as far as the program; empty: it would */
     uid_t user;
@@ -36,10 +36,10 @@ void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group
 void launches_done(struct launches *l);
 
 /* Returns true if the file name of the launched program is `name`. */
-bool launch_runs(const struct launch *launch, const char *name);
+bool launch_is_program(const struct launch *launch, const char *name);
 /* Returns true if the next start gives the variable another value than the running process has. If
  * the environment of that process cannot be read, it returns false. */
-bool launch_changes(const struct launch *launch, const char *variable);
+bool launch_changes_variable(const struct launch *launch, const char *variable);
 /* Returns true if the file that this process runs has been deleted or replaced. */
 bool launch_is_outdated(pid_t pid);
 

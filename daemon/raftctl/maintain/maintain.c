@@ -70,7 +70,7 @@ static void report_reason(struct maintain_state *r)
     r->last_gist = gist;
 }
 
-static bool is_for_good(int code)
+static bool is_permanent_error(int code)
 {
     return code == -RD_EPERMISSION || code == -RD_EINVALID || code == -RD_ENO_SPACE ||
            code == -RD_EREMOVED || code == -RD_EUNCONFIGURED;
@@ -79,7 +79,7 @@ static bool is_for_good(int code)
 /* Returns true if a request has succeeded. Keeps a permanent error, or else may pause. */
 static bool has_worked(struct maintain_state *r, int code, const struct ctl_error *e)
 {
-    if (is_for_good(code) && !r->e->code) {
+    if (is_permanent_error(code) && !r->e->code) {
         *r->e = *e;
     } else if (code && code != -RD_ECONFLICT) {
         pause_for(r, POLL_MS);
@@ -89,11 +89,11 @@ static bool has_worked(struct maintain_state *r, int code, const struct ctl_erro
 
 /* ---- Actions. Each returns true if it has succeeded ---- */
 
-static bool store(struct maintain_state *r, struct ctl_error *e)
+static bool store_record(struct maintain_state *r, struct ctl_error *e)
 {
     (void)json_object_set_new(r->record, "was_drained", json_boolean(r->m.was_drained));
-    (void)json_object_set_new(r->record, "stays", json_boolean(r->m.stays));
-    (void)json_object_set_new(r->record, "by_hand", json_boolean(r->m.is_by_hand));
+    (void)json_object_set_new(r->record, "stays", json_boolean(r->m.survives_boot));
+    (void)json_object_set_new(r->record, "by_hand", json_boolean(r->m.is_manual));
     (void)json_object_set_new(r->record, "untouched", json_boolean(r->m.is_untouched));
     return record_write(r->record, e) == 0;
 }
@@ -102,13 +102,13 @@ static void store_or_warn(struct maintain_state *r)
 {
     struct ctl_error e;
 
-    if (!store(r, &e)) {
+    if (!store_record(r, &e)) {
         ctl_warn("maintain", "the next boot may not know how this command has ended: %s",
                  e.message);
     }
 }
 
-static void forget(struct maintain_state *r)
+static void delete_record(struct maintain_state *r)
 {
     struct ctl_error e;
 
@@ -120,7 +120,7 @@ static void forget(struct maintain_state *r)
 
 /* Stores the record and takes the permit. The record keeps the lock queues of earlier attempts,
  * because their candidates may not be back yet after a retreat. */
-static bool take(struct maintain_state *r)
+static bool take_permit(struct maintain_state *r)
 {
     struct ctl_error e;
     uint64_t index = 0;
@@ -130,7 +130,7 @@ static bool take(struct maintain_state *r)
         (void)json_object_del(r->record, "clients");
     }
     observation_record_queues(&r->observed);
-    if (!store(r, r->e)) {
+    if (!store_record(r, r->e)) {
         return false;
     }
     r->has_stored = true;
@@ -158,7 +158,7 @@ static int count_clients(struct maintain_state *r, struct ctl_error *e)
     return 0;
 }
 
-static bool confirm(struct maintain_state *r)
+static bool confirm_quorum(struct maintain_state *r)
 {
     struct ctl_error e;
 
@@ -205,7 +205,7 @@ static bool reclaim(struct maintain_state *r)
 /* Returns the time in ms that programs get to stop, which --wait-timeout must not shorten. */
 static uint32_t grace_of(const struct maintain_state *r)
 {
-    return command_grace(r->inv) + command_timeout(r->ctl, r->inv) - drain_timeout_ms(&r->observed.drain);
+    return command_grace_ms(r->inv) + command_timeout(r->ctl, r->inv) - drain_timeout_ms(&r->observed.drain);
 }
 
 /* Asks raftd to hand over the leadership. If that fails, raftd tries again when it stops. */
@@ -213,7 +213,7 @@ static bool hand_over(struct maintain_state *r)
 {
     const struct admin_request req = {.command = "step-down", .grace_ms = grace_of(r)};
     struct ctl_error e;
-    json_t *answer = drain_ask(&r->observed.drain, req, &e);
+    json_t *answer = drain_request(&r->observed.drain, req, &e);
     const bool is_done = answer != NULL;
 
     if (is_done) {
@@ -247,7 +247,7 @@ static bool take_lead(struct maintain_state *r)
     return true;
 }
 
-static bool give_back(struct maintain_state *r)
+static bool return_permit(struct maintain_state *r)
 {
     struct ctl_error e;
 
@@ -258,7 +258,7 @@ static bool give_back(struct maintain_state *r)
 /* Deletes the record, and pauses after a drain, so that locks are not disturbed repeatedly. */
 static bool back_off(struct maintain_state *r)
 {
-    forget(r);
+    delete_record(r);
     r->observed.trial = 0;
     if (r->has_drained) {
         r->back_off_ms = min_u32(max_u32(2 * r->back_off_ms, SLOW_MS), BACK_OFF_MAX_MS);
@@ -278,7 +278,7 @@ static void begin_work(struct maintain_state *r)
     r->began_at = mono_now_ms();
     r->late_at = UINT64_MAX;
     DRAIN_FOREACH (row, &r->observed.drain) {
-        if (row->departure.was_held && !drain_meanings[row->state].status) {
+        if (row->departure.was_held && !drain_states[row->state].status) {
             ctl_note(r->ctl, "%s: %s", row->label, row->message);
         }
     }
@@ -325,9 +325,9 @@ static bool reboot(struct maintain_state *r)
     return run_program(r, (char *const[]){(char[]){"systemctl"}, (char[]){"reboot"}, NULL});
 }
 
-static bool check(struct maintain_state *r)
+static bool run_check(struct maintain_state *r)
 {
-    if (host_passes(&r->observed.drain, answer_text(r->record, "check"), &r->reason)) {
+    if (host_passes_script(&r->observed.drain, answer_text(r->record, "check"), &r->reason)) {
         r->checked_at = mono_now_ms();
         return true;
     }
@@ -343,17 +343,17 @@ static bool check(struct maintain_state *r)
 static int fail(struct maintain_state *r, int status)
 {
     r->e->status = status;
-    r->e->is_routine = true;
+    r->e->hides_code = true;
     return r->e->code;
 }
 
-static const char *way_out(const struct maintain_state *r)
+static const char *recovery_advice(const struct maintain_state *r)
 {
     if (r->facts.is_down) {
         return "raftd does not answer, and no other member can go. First start raftd: journalctl "
                "-u raftd says why it does not run. Then raftctl undrain ends the maintenance";
     }
-    return r->m.is_by_hand ? "No other member can go until you run raftctl undrain here"
+    return r->m.is_manual ? "No other member can go until you run raftctl undrain here"
                            : "No other member can go until you repeat this command, or run raftctl "
                              "undrain here";
 }
@@ -364,7 +364,7 @@ static int refuse(struct maintain_state *r)
         return ctl_fail(r->e, -RD_EWOULD_STOP_SERVICE,
                         "%s. Correct that and repeat this command, or use --stop-services%s%s",
                         buf_str(&r->reason), r->m.is_resumed ? ". " : "",
-                        r->m.is_resumed ? way_out(r) : "");
+                        r->m.is_resumed ? recovery_advice(r) : "");
     }
     if (r->facts.lacks_peers || obstacle_is_in(r->facts.risks, OBSTACLE_FILES)) {
         return ctl_fail(r->e, -RD_EWOULD_LOSE_QUORUM, "%s. If you accept that, use %s",
@@ -378,7 +378,7 @@ static int refuse(struct maintain_state *r)
 static int give_up(struct maintain_state *r)
 {
     if (!r->m.is_resumed) {
-        forget(r);
+        delete_record(r);
     }
     if (r->e->code) {
         return r->e->code;
@@ -399,7 +399,7 @@ static int abandon(struct maintain_state *r)
 
     if (r->m.phase == MAINTENANCE_RETURNING && !r->e->code && r->facts.permit == MAINTENANCE_OWN) {
         (void)ctl_fail(r->e, -RD_ETIMEOUT, "interrupted before this member was back, so it %s. %s",
-                       r->facts.is_drained ? "stays drained" : "keeps the permit", way_out(r));
+                       r->facts.is_drained ? "stays drained" : "keeps the permit", recovery_advice(r));
         return fail(r, SUPERVISOR_FAILED);
     }
     return ctl_fail(r->e, cause->code ? cause->code : -RD_ETIMEOUT,
@@ -409,14 +409,14 @@ static int abandon(struct maintain_state *r)
 
 static int fail_lost(struct maintain_state *r)
 {
-    (r->m.stays ? store_or_warn : forget)(r);
+    (r->m.survives_boot ? store_or_warn : delete_record)(r);
     record_set_rescue(true);
     r->reason.size = 0;
     (r->m.tries_exec ? observation_put_lost_exec : observation_put_lost)(&r->observed, &r->reason);
     (void)ctl_fail(
         r->e, -RD_ETRANSFER_FAILED, "%s. %s", buf_str(&r->reason),
-        r->m.stays
-            ? way_out(r)
+        r->m.survives_boot
+            ? recovery_advice(r)
             : "No work was done here. Repair or roll back the other hosts with raftctl maintain");
     return fail(r, SUPERVISOR_FAILED);
 }
@@ -429,7 +429,7 @@ static int fail_command(struct maintain_state *r)
     (void)ctl_fail(r->e, -RD_ECONFLICT,
                    "%s has failed with status %d, so this member stays drained. %s",
                    r->m.has_command && !r->m.has_run ? "the command" : "systemctl reboot",
-                   r->status, way_out(r));
+                   r->status, recovery_advice(r));
     return fail(r, r->status);
 }
 
@@ -461,7 +461,7 @@ static int finish(struct maintain_state *r)
 {
     struct buf text = BUF_INIT;
 
-    forget(r);
+    delete_record(r);
     if (r->m.lacks_reboot) {
         (void)ctl_fail(r->e, -RD_ECONFLICT,
                        "systemctl reboot has failed with status %d, so the maintenance has ended "
@@ -498,17 +498,17 @@ static const struct act {
     [MAINTENANCE_AWAIT_EXEC] = {.reason = observation_put_exec, .pause_ms = DRAIN_POLL_MS},
     [MAINTENANCE_AWAIT_QUEUES] = {.reason = observation_put_queues, .pause_ms = POLL_MS},
     [MAINTENANCE_AWAIT_CLIENTS] = {.reason = observation_put_clients, .pause_ms = SLOW_MS},
-    [MAINTENANCE_TAKE] = {.change = take},
+    [MAINTENANCE_TAKE_PERMIT] = {.change = take_permit},
     [MAINTENANCE_DRAIN] = {.change = drain},
     [MAINTENANCE_HAND_OVER] = {.change = hand_over},
     [MAINTENANCE_TAKE_LEAD] = {.change = take_lead},
-    [MAINTENANCE_CONFIRM] = {.change = confirm},
+    [MAINTENANCE_CONFIRM] = {.change = confirm_quorum},
     [MAINTENANCE_RUN] = {.change = run_command},
     [MAINTENANCE_REBOOT] = {.change = reboot},
-    [MAINTENANCE_CHECK] = {.change = check},
+    [MAINTENANCE_CHECK] = {.change = run_check},
     [MAINTENANCE_UNDRAIN] = {.change = undrain},
     [MAINTENANCE_RECLAIM] = {.change = reclaim, .pause_ms = DRAIN_POLL_MS},
-    [MAINTENANCE_RETURN] = {.change = give_back},
+    [MAINTENANCE_RETURN_PERMIT] = {.change = return_permit},
     [MAINTENANCE_BACK_OFF] = {.change = back_off},
     [MAINTENANCE_REFUSE] = {.end = refuse},
     [MAINTENANCE_GIVE_UP] = {.end = give_up},
@@ -593,7 +593,7 @@ static mono_ms end_of_phase(const struct maintain_state *r)
 
 static void update_limits(struct maintain_state *r)
 {
-    if (is_for_good(r->observed.error.code) && !r->e->code) {
+    if (is_permanent_error(r->observed.error.code) && !r->e->code) {
         *r->e = r->observed.error;
     }
     r->facts.is_overdue = end_of_phase(r) && mono_now_ms() >= end_of_phase(r);
@@ -670,16 +670,16 @@ static int carry_out(struct maintain_state *r)
     }
 }
 
-static int load(struct maintain_state *r)
+static int load_record(struct maintain_state *r)
 {
     json_decref(r->record);
     const int code = record_read(&r->record, r->e);
 
     r->m.is_resumed = r->record != NULL;
-    r->m.was_drained = answer_says(r->record, "was_drained");
-    r->m.stays = answer_says(r->record, "stays");
-    r->m.is_by_hand = answer_says(r->record, "by_hand");
-    r->m.is_untouched = answer_says(r->record, "untouched");
+    r->m.was_drained = answer_is_true(r->record, "was_drained");
+    r->m.survives_boot = answer_is_true(r->record, "stays");
+    r->m.is_manual = answer_is_true(r->record, "by_hand");
+    r->m.is_untouched = answer_is_true(r->record, "untouched");
     return code;
 }
 
@@ -693,7 +693,7 @@ static int begin(struct maintain_state *r)
                                   inv->set[OPT_CHECK] ? json_string(inv->text[OPT_CHECK])
                                                       : json_null());
         (void)json_object_set_new(r->record, "soft_reboots",
-                                  ctl_number(host_soft_reboots(UINT32_MAX)));
+                                  ctl_json_number(host_soft_reboots(UINT32_MAX)));
         interruption_catch(true);
     }
     if (!json_is_object(json_object_get(r->record, "lines"))) {
@@ -733,7 +733,7 @@ static void drop_ended_record(struct maintain_state *r)
     if (lock >= 0 && has_ended(r)) {
         ctl_note(r->ctl, "deleting the record of an earlier maintenance: this member has no "
                          "permit, and is not drained");
-        forget(r);
+        delete_record(r);
     }
     fd_close(lock);
 }
@@ -744,7 +744,7 @@ static int lock_and_begin(struct maintain_state *r)
 {
     const bool is_boot = r->inv->set[OPT_CLEAN_UP];
 
-    if (is_boot && load(r)) {
+    if (is_boot && load_record(r)) {
         return r->e->code;
     }
     if (is_boot && !is_due_at_boot(r)) {
@@ -754,7 +754,7 @@ static int lock_and_begin(struct maintain_state *r)
     const int lock = record_lock(r->e);
     int code = lock < 0 ? lock : record_check_idle(r->e);
 
-    code = code ? code : load(r);
+    code = code ? code : load_record(r);
     code = code || (is_boot && !is_due_at_boot(r)) ? code : begin(r);
     fd_close(lock);
     return code;
@@ -788,7 +788,7 @@ int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error
     buf_done(&r.last_gist);
     interruption_catch(false);
     if (interruption_signal() && code < 0) {
-        (void)ctl_report(ctl, "maintain", e);
+        (void)ctl_report_error(ctl, "maintain", e);
         (void)raise(interruption_signal());
     }
     return code;

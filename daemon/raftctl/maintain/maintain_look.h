@@ -14,18 +14,18 @@ struct observation {
     struct permit_view view;
     struct clients clients;
     struct duties duties;
-    struct duty_obstacle outlook;
+    struct duty_obstacle duty_obstacle;
     mono_ms began_at;       /* when `maintain` began; 0 if this command does not wait */
     mono_ms turn_at;        /* until then, members that need a repair go first */
     bool has_rescued;       /* the last attempt on this host had to take a service back */
-    uint32_t passed;        /* the obstacles that a warning has reported */
+    uint32_t warned_obstacles;        /* the obstacles that a warning has reported */
     uint32_t failed_leader; /* the last leader on which an exec has failed */
     json_t *queues;          /* borrowed: maps each lock's name to the queue status to return to */
     uint32_t last_holder;   /* the other member that was last seen with the permit; 0: none */
     uint64_t trial;         /* a voter counts only if it has the entry at this index; 0: none */
     /* when an unconfirmed quorum counts as needing this member; 0: not running */
     mono_ms confirm_deadline;
-    mono_ms unsteady_ends;  /* end of the wait for an unsteady voter; 0: it has not begun */
+    mono_ms unsteady_deadline;  /* end of the wait for an unsteady voter; 0: it has not begun */
     struct ctl_error error; /* why the facts are not current */
     struct buf busy, no_return, refused_start, check; /* why the host is an obstacle */
 };

@@ -98,7 +98,7 @@ static void put_drained(const struct observation *l, struct buf *out)
 
 static void put_application(const struct application_name *name, struct buf *out)
 {
-    terminal_safe(out, name->is_given ? name->label : "the application");
+    terminal_put_safe(out, name->is_given ? name->label : "the application");
 }
 
 static void put_outage(const struct observation *l, struct buf *out)
@@ -107,14 +107,14 @@ static void put_outage(const struct observation *l, struct buf *out)
     const size_t begin = out->size;
 
     APPLICATION_VIEW_EACH (a, &view) {
-        if (l->outlook.applications >> (a - view.all) & 1) {
-            buf_put_str(out, out->size == begin ? "" : l->outlook.is_split ? " or " : " and ");
-            terminal_safe(out,
+        if (l->duty_obstacle.applications >> (a - view.all) & 1) {
+            buf_put_str(out, out->size == begin ? "" : l->duty_obstacle.is_split ? " or " : " and ");
+            terminal_put_safe(out,
                           a->name.is_given ? a->name.label : "an application that has no name");
         }
     }
     buf_put_str(out, " would run nowhere without ");
-    cluster_view_put_member(&l->view.cluster, l->outlook.member, out);
+    cluster_view_put_member(&l->view.cluster, l->duty_obstacle.member, out);
 }
 
 static void put_failed(const struct observation *l, struct buf *out)
@@ -129,7 +129,7 @@ static void put_no_successor(const struct observation *l, struct buf *out)
 {
     put_outage(l, out);
     buf_put_str(
-        out, l->outlook.is_split
+        out, l->duty_obstacle.is_split
                  ? ", because no other voter has all applications. Start all of them on one voter"
                  : ". Start an instance on another voter that is not drained");
 }
@@ -221,12 +221,12 @@ void observation_warn_of_overridden(struct observation *l, uint32_t obstacles)
     for (enum obstacle o = OBSTACLE_NONE; o < OBSTACLES; o++) {
         const bool is_forced = obstacle_reaction(o, d->step, false) > REACTION_WARN;
 
-        if (obstacle_is_in(obstacles & ~l->passed, o) && (!is_forced || d->inv->set[OPT_FORCE])) {
+        if (obstacle_is_in(obstacles & ~l->warned_obstacles, o) && (!is_forced || d->inv->set[OPT_FORCE])) {
             text.size = 0;
             observation_put_obstacle(l, o, &text);
             ctl_warn(d->inv->command->name, "%s%s",
                      is_forced ? "continuing because of --force: " : "", buf_str(&text));
-            l->passed |= obstacle_if(true, o);
+            l->warned_obstacles |= obstacle_if(true, o);
         }
     }
     buf_done(&text);
@@ -234,7 +234,7 @@ void observation_warn_of_overridden(struct observation *l, uint32_t obstacles)
 
 void observation_warn_without_check(const struct observation *l)
 {
-    const char *directory = clients_of_application(&l->clients);
+    const char *directory = clients_application_directory(&l->clients);
 
     if (directory && !l->drain.is_checked) {
         ctl_warn("maintain",
@@ -250,16 +250,16 @@ void observation_put_lost(const struct observation *l, struct buf *out)
     const char *separator = "no standby has kept ";
 
     DRAIN_FOREACH (row, &l->drain) {
-        if (drain_meanings[row->state].outlook == MAINTENANCE_LOST) {
+        if (drain_states[row->state].locks_state == MAINTENANCE_LOST) {
             buf_printf(out, "%s%s", separator, row->label);
             separator = ", ";
         }
-        if (drain_misses(&l->drain, row)) {
+        if (drain_lock_is_lost(&l->drain, row)) {
             buf_printf(&missed, "%s%s", missed.size ? ", " : "", row->label);
         }
     }
     buf_printf(out, ", so this member %s. raftctl history --lock says why",
-               l->drain.is_set ? "does not go" : "takes locks again");
+               l->drain.is_drained ? "does not go" : "takes locks again");
     if (missed.size) {
         buf_printf(out, ". The service may still be down, because this member does not hold %s",
                    buf_str(&missed));

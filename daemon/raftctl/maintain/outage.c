@@ -21,14 +21,14 @@ static struct duty_facts facts_of(const struct cluster_view *v, uint32_t member)
 static void add_name(struct buf *names, const char *name)
 {
     buf_put_str(names, names->size ? " and " : "");
-    terminal_safe(names, name);
+    terminal_put_safe(names, name);
 }
 
 /* Appends the names of the leader's services that would stop if `successor` led. 0 stands for the
  * best other voter. */
 static void add_applications(struct buf *names, const struct duty_facts *f, uint32_t successor)
 {
-    const uint64_t stranded = duties_stranded(f, successor);
+    const uint64_t stranded = duties_stranded_services(f, successor);
 
     APPLICATION_VIEW_EACH (a, &f->applications) {
         if (stranded >> (a - f->applications.all) & 1) {
@@ -51,13 +51,13 @@ bool outage_of_applications(const struct observation *l)
 {
     const struct duty_facts f = facts_of(&l->view.cluster, l->drain.member);
 
-    return duties_stranded(&f, 0) != 0;
+    return duties_stranded_services(&f, 0) != 0;
 }
 
 bool outage_of_locks(const struct observation *l)
 {
     for (uint32_t i = 0; i < l->drain.list.count; i++) {
-        if (drain_strands(&l->drain, &l->drain.list.locks[i])) {
+        if (drain_strands_service(&l->drain, &l->drain.list.locks[i])) {
             return true;
         }
     }
@@ -73,7 +73,7 @@ void outage_put(const struct observation *l, struct buf *out)
     for (uint32_t i = 0; i < l->drain.list.count; i++) {
         const struct listed_lock *lock = &l->drain.list.locks[i];
 
-        if (drain_strands(&l->drain, lock)) {
+        if (drain_strands_service(&l->drain, lock)) {
             buf_printf(&names, "%s%s%s", names.size ? " and " : "", lock->label,
                        lock->is_paused ? ", which is paused," : "");
         }
@@ -91,13 +91,13 @@ static int find_stranded(struct drain *d, uint32_t target, struct cluster_view *
                          struct buf *names, struct ctl_error *e)
 {
     /* Unlike `status`, the overview contains no claim for which the handover would have to wait. */
-    json_t *overview = drain_ask(d, (struct admin_request){.command = "overview"}, e);
+    json_t *overview = drain_request(d, (struct admin_request){.command = "overview"}, e);
 
     names->size = 0;
     if (!overview) {
         return e->code;
     }
-    cluster_view_take(v, json_incref(json_object_get(overview, "status")));
+    cluster_view_set(v, json_incref(json_object_get(overview, "status")));
     json_decref(overview);
     const struct member_view *member = cluster_view_find(v, target);
     const struct duty_facts f = facts_of(v, v->leader);
@@ -121,7 +121,7 @@ static int check_target(struct ctl *ctl, const struct invocation *inv, uint32_t 
 
     do {
         code = find_stranded(&d, target, &v, &names, e);
-    } while ((names.size || outage_is_unknown(&v)) && wait_again(deadline, DRAIN_POLL_MS));
+    } while ((names.size || outage_is_unknown(&v)) && wait_before_retry(deadline, DRAIN_POLL_MS));
     if (names.size) {
         const struct member_view *member = cluster_view_find(&v, target);
 
@@ -133,7 +133,7 @@ static int check_target(struct ctl *ctl, const struct invocation *inv, uint32_t 
                      member && member->is_silent ? "does not answer" : "has no waiting instance");
     }
     buf_done(&names);
-    cluster_view_take(&v, NULL);
+    cluster_view_set(&v, NULL);
     return code;
 }
 
@@ -145,9 +145,9 @@ int outage_check_and_transfer(struct ctl *ctl, const struct invocation *inv, str
 
     if (!inv->set[OPT_LOCK] && !inv->set[OPT_FENCE] && !inv->set[OPT_STOP_SERVICES]) {
         code = inv->command->fill(inv, &req, e);
-        code = code ? code : member_word_resolve(ctl, inv->command, &req, &req.member_id, e);
+        code = code ? code : member_resolve_id(ctl, inv->command, &req, &req.member_id, e);
         code = code ? code : check_target(ctl, inv, req.member_id, e);
     }
     admin_request_done(&req);
-    return code ? code : hand_over_role(ctl, inv, answer, e);
+    return code ? code : handover_leadership_or_lock(ctl, inv, answer, e);
 }

@@ -46,21 +46,21 @@ int permit_read(struct ctl *ctl, struct admin_request how, struct permit_view *v
 
     permit_view_done(v);
     const int code = read_key(ctl, how, v, e);
-    cluster_view_take(&v->cluster,
+    cluster_view_set(&v->cluster,
                       command_query(ctl, "status", (struct admin_request){0}, code ? &later : e));
     if (code || !v->cluster.status) {
         return e->code;
     }
     const struct member_view *m = cluster_view_find(&v->cluster, v->permit.member);
-    if (m && !m->is_invited && permit_names(&v->permit, m->id, m->store)) {
-        v->whose = m->id == v->cluster.self ? MAINTENANCE_OWN : MAINTENANCE_TAKEN;
+    if (m && !m->is_invited && permit_is_for_member(&v->permit, m->id, m->store)) {
+        v->ownership = m->id == v->cluster.self ? MAINTENANCE_OWN : MAINTENANCE_TAKEN;
     }
     return 0;
 }
 
 void permit_view_done(struct permit_view *v)
 {
-    cluster_view_take(&v->cluster, NULL);
+    cluster_view_set(&v->cluster, NULL);
     *v = (struct permit_view){0};
 }
 
@@ -68,7 +68,7 @@ int permit_write(struct ctl *ctl, const struct permit_view *v, uint64_t *index, 
 {
     struct permit p = {.member = v->cluster.self,
                        .since_ms =
-                           v->whose == MAINTENANCE_OWN ? v->permit.since_ms : mono_wall_ms()};
+                           v->ownership == MAINTENANCE_OWN ? v->permit.since_ms : mono_wall_ms()};
     struct admin_request req = {.if_revision_set = true, .if_revision = v->revision};
     struct buf value = BUF_INIT;
 
@@ -114,7 +114,7 @@ static int find_member(struct ctl *ctl, const struct invocation *inv, const stru
     (void)units_parse_number(word, 1, UINT32_MAX, &number);
     (void)snprintf(req.text, sizeof req.text, "%s", word);
     *id = cluster_view_find(v, number) ? (uint32_t)number : 0;
-    const int code = member_word_resolve(ctl, inv->command, &req, id, e);
+    const int code = member_resolve_id(ctl, inv->command, &req, id, e);
     if (code == -RD_ENOT_FOUND || (code == 0 && !*id)) {
         return ctl_fail(e, -RD_ENOT_FOUND,
                         "--release: '%s' is no member: see raftctl members. The permit of a "
@@ -129,7 +129,7 @@ static int check_release(const struct permit_view *v, uint32_t member, const cha
 {
     struct buf holder = BUF_INIT;
 
-    if (v->whose == MAINTENANCE_FREE || v->permit.member == member) {
+    if (v->ownership == MAINTENANCE_FREE || v->permit.member == member) {
         return 0;
     }
     permit_put_holder(v, &holder);
@@ -149,7 +149,7 @@ int permit_release(struct ctl *ctl, const struct invocation *inv, struct ctl_err
     code = code ? code : check_release(&v, member, word, e);
     code = code || !v.revision ? code : permit_delete(ctl, &v, e);
     const struct member_view *holder =
-        v.whose == MAINTENANCE_FREE ? NULL : cluster_view_find(&v.cluster, v.permit.member);
+        v.ownership == MAINTENANCE_FREE ? NULL : cluster_view_find(&v.cluster, v.permit.member);
     if (code == 0 && holder && holder->answers) {
         ctl_warn("maintain",
                  "%s still answers, so its work may still run. If it stops while another "
@@ -181,10 +181,10 @@ void permit_end_own(struct ctl *ctl, json_t *answer)
     struct ctl_error e;
 
     (void)permit_read(ctl, (struct admin_request){.stale = true}, &v, &e);
-    if (v.whose == MAINTENANCE_OWN || record_exists()) {
+    if (v.ownership == MAINTENANCE_OWN || record_exists()) {
         int code = permit_read(ctl, (struct admin_request){0}, &v, &e);
 
-        code = code || v.whose != MAINTENANCE_OWN ? code : permit_delete(ctl, &v, &e);
+        code = code || v.ownership != MAINTENANCE_OWN ? code : permit_delete(ctl, &v, &e);
         if (code) {
             ctl_warn("undrain",
                      "the permit stays, so no other member can begin a maintenance: %s. Repeat "
@@ -194,11 +194,11 @@ void permit_end_own(struct ctl *ctl, json_t *answer)
             ctl_warn("undrain", "%s. Repeat this command as root, or the next boot may undrain",
                      e.message);
         }
-        if (code || v.whose == MAINTENANCE_OWN) {
+        if (code || v.ownership == MAINTENANCE_OWN) {
             (void)json_object_set_new(answer, "permit", json_string(code ? "kept" : "returned"));
         }
     }
-    if (v.whose == MAINTENANCE_TAKEN) {
+    if (v.ownership == MAINTENANCE_TAKEN) {
         struct buf holder = BUF_INIT;
 
         permit_put_holder(&v, &holder);

@@ -75,7 +75,7 @@ static void render(const json_t *answer, enum planned_step step, struct buf *out
         buf_printf(out, "would move: %s\n", json_string_value(name));
     }
     buf_printf(out, "the member %s %s now. This was a dry run",
-               answer_says(answer, "goes") ? "can" : "cannot", deeds[step]);
+               answer_is_true(answer, "goes") ? "can" : "cannot", deeds[step]);
 }
 
 static int print(const struct observation *l, uint32_t set, json_t *warnings, struct ctl_error *e)
@@ -117,13 +117,13 @@ static int find_local_obstacles(struct observation *l, uint32_t *set, struct ctl
         return e->code;
     }
     observe_cluster(l, MAINTENANCE_RETREATING, &f);
-    if (f.is_down || (l->error.code && !ctl_may_pass(l->error.code))) {
+    if (f.is_down || (l->error.code && !ctl_is_transient(l->error.code))) {
         *e = l->error;
         return e->code;
     }
     l->drain.why_unasked =
         f.is_drained ? "this member is drained, and its holder has not left" : NULL;
-    l->drain.is_set = false;
+    l->drain.is_drained = false;
     if (f.is_current && drain_poll_locks(&l->drain, e)) {
         return e->code;
     }

@@ -98,7 +98,7 @@ int record_read(json_t **out, struct ctl_error *e)
     if (!record_exists()) {
         return 0;
     }
-    const int fd = place_read(path(), e);
+    const int fd = place_open_for_reading(path(), e);
     int code = fd < 0 ? fd : check_owner(fd, path(), e);
 
     *out = code ? NULL : json_loadfd(fd, 0, NULL);

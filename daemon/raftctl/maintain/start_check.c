@@ -15,12 +15,12 @@
 
 /* ---- Running a program as its unit would ---- */
 
-static const struct launch *imitated; /* for imitate(), which gets no argument */
+static const struct launch *imitated; /* for become_unit(), which gets no argument */
 
 /* Switches the new child process to the directory, the user and the environment of the unit. The
  * program and its variables may belong to the unit's user, so they must not get root's
  * privileges. */
-static void imitate(void)
+static void become_unit(void)
 {
     const char *name;
     json_t *value;
@@ -40,15 +40,15 @@ static void imitate(void)
 
 /* Runs the launch's command line, with the options in `added` inserted after the argument at index
  * `place`. */
-static struct runner run(const struct drain *d, const struct launch *launch, size_t place,
+static struct runner run_with_options(const struct drain *d, const struct launch *launch, size_t place,
                          const char *const added[2], struct buf *output)
 {
-    const size_t count = json_array_size(launch->words);
+    const size_t count = json_array_size(launch->arguments);
     const char **argv = mem_zalloc((count + 3) * sizeof *argv), **next = argv;
     struct runner r;
 
     for (size_t i = 0; i < count; i++) {
-        *next++ = json_string_value(json_array_get(launch->words, i));
+        *next++ = json_string_value(json_array_get(launch->arguments, i));
         for (size_t k = 0; i == place && k < 2 && added[k]; k++) {
             *next++ = added[k];
         }
@@ -59,7 +59,7 @@ static struct runner run(const struct drain *d, const struct launch *launch, siz
                                          .output = RUNNER_ONE_PIPE,
                                          .text = output,
                                          .group = RUNNER_NEW_SESSION,
-                                         .announce = imitate,
+                                         .announce = become_unit,
                                          .limit_ms = drain_timeout_ms(d)});
     imitated = NULL;
     mem_free((void *)argv);
@@ -82,7 +82,7 @@ static enum start_result ask_raftd(const struct drain *d, const struct launch *l
                                     struct buf *message)
 {
     struct buf output = BUF_INIT;
-    const struct runner r = run(d, launch, 0, (const char *[]){"--check-config", NULL}, &output);
+    const struct runner r = run_with_options(d, launch, 0, (const char *[]){"--check-config", NULL}, &output);
 
     for (const char *line = buf_str(&output); r.end.status > 0 && *line;) {
         const size_t size = strcspn(line, "\n");
@@ -98,9 +98,9 @@ static enum start_result ask_raftd(const struct drain *d, const struct launch *l
  * otherwise 0. */
 static size_t place_of_command(const struct launch *launch, bool *is_exec)
 {
-    for (size_t i = 1; i < json_array_size(launch->words); i++) {
-        const char *word = json_string_value(json_array_get(launch->words, i)),
-                   *before = json_string_value(json_array_get(launch->words, i - 1));
+    for (size_t i = 1; i < json_array_size(launch->arguments); i++) {
+        const char *word = json_string_value(json_array_get(launch->arguments, i)),
+                   *before = json_string_value(json_array_get(launch->arguments, i - 1));
         const bool is_value = strcmp(before, "-s") == 0 || strcmp(before, "--socket") == 0 ||
                               strcmp(before, "--timeout") == 0;
 
@@ -118,7 +118,7 @@ static bool lacks_dry_exec(const struct drain *d, const struct launch *launch)
 {
     struct buf output = BUF_INIT;
 
-    (void)run(d, launch, 0, (const char *[]){"--version", NULL}, &output);
+    (void)run_with_options(d, launch, 0, (const char *[]){"--version", NULL}, &output);
     const bool is_old = strcmp(buf_str(&output), "raftctl 0.9.0\n") == 0;
     buf_done(&output);
     return is_old;
@@ -134,7 +134,7 @@ static enum start_result ask_raftctl(const struct drain *d, const struct launch 
     if (!place || (is_exec && lacks_dry_exec(d, launch))) {
         return START_ACCEPTED;
     }
-    const struct runner r = run(d, launch, place, (const char *[]){"--dry-run", "--json"}, &output);
+    const struct runner r = run_with_options(d, launch, place, (const char *[]){"--dry-run", "--json"}, &output);
     const char *text = buf_str(&output), *object = *text == '{' ? text : strstr(text, "\n{");
     json_t *answer = object ? json_loads(object, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
     const json_t *error = json_object_get(answer, "error");
@@ -149,7 +149,7 @@ static enum start_result ask_raftctl(const struct drain *d, const struct launch 
 
 /* ---- All programs ---- */
 
-static enum start_result ask(const struct drain *d, const struct launch *launch, bool is_raftd,
+static enum start_result check_launch(const struct drain *d, const struct launch *launch, bool is_raftd,
                               struct buf *why)
 {
     const char *name = launch->unit ? launch->unit : "raftd";
@@ -187,7 +187,7 @@ static enum start_result compare_variables(const struct launch *launch, struct b
         "RAFTD_TLS_KEY",       "RAFTD_TLS_CA",      "RAFTD_TLS_OPTIONAL"};
 
     for (size_t i = 0; launch->unit && i < sizeof variables / sizeof variables[0]; i++) {
-        if (launch_changes(launch, variables[i])) {
+        if (launch_changes_variable(launch, variables[i])) {
             terminal_printf(why,
                             "%s has changed in the environment of %s, where raftd cannot check it "
                             "before a restart. Undo that change, and make it in raftd.conf",
@@ -230,10 +230,10 @@ enum start_result start_check(struct drain *d, bool raftd_has_mistake, struct bu
     }
     for (uint32_t i = 0; i < launches.count && result == START_ACCEPTED; i++) {
         const struct launch *launch = &launches.all[i];
-        const bool is_raftd = !launch_runs(launch, "raftctl");
+        const bool is_raftd = !launch_is_program(launch, "raftctl");
 
         if (!is_raftd || is_outdated || !raftd_has_mistake) {
-            result = ask(d, launch, is_raftd, why);
+            result = check_launch(d, launch, is_raftd, why);
         }
     }
     for (uint32_t i = 0; i < launches.count && result == START_ACCEPTED; i++) {

@@ -15,10 +15,10 @@ struct take_out { /* set `read_status`, and zero the others */
     struct removal machine;
     struct removal_facts facts;
     struct replacement_intent intent;
-    uint64_t marked_with;     /* the lease with which the member was drained; 0: none */
+    uint64_t drain_lease;     /* the lease with which the member was drained; 0: none */
     uint64_t drained_at;      /* the revision at which that drain has begun; 0: not known */
     struct ctl_error error;   /* of the last action */
-    int unlisted;             /* the error for which the locks could not be moved; 0: none */
+    int list_error;             /* the error for which the locks could not be moved; 0: none */
     json_t *answer;           /* the leader's answer */
     json_t *warnings, *locks; /* these two are added to the answer */
 };

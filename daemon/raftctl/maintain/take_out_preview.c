@@ -43,7 +43,7 @@ static int check_newcomer(struct take_out *t)
         return t->error.code;
     }
     const struct member_view *namesake = cluster_view_find(t->cluster, m->newcomer);
-    if (removal_mistakes_newcomer(m, t->cluster)) {
+    if (removal_newcomer_is_mistake(m, t->cluster)) {
         return take_out_explain(t, REMOVAL_REFUSE_NEWCOMER);
     }
     if (namesake && namesake != owner) {
@@ -134,7 +134,7 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
 
     assume_promotion(t);
     take_out_warn_of_ca_key(t);
-    take_out_report(t, t->req.replaces ? 0 : removal_outlook(&t->machine, t->cluster));
+    take_out_report(t, t->req.replaces ? 0 : removal_tolerance_notices(&t->machine, t->cluster));
     take_out_warn_of_last_instances(t);
     take_out_warn_of_sites(t);
     *obstacles = obstacles_of_quorum(t) | obstacle_of_outage(t) |

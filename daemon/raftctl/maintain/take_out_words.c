@@ -38,7 +38,7 @@ const char take_out_replace_details[] =
     "becomes a voter in the place of OLD. If OLD does not answer, it loses its vote first, so "
     "the quorum never grows.";
 
-static struct human_label leaver(const struct take_out *t)
+static struct human_label departing_label(const struct take_out *t)
 {
     return cluster_view_label(t->cluster, t->machine.member);
 }
@@ -57,7 +57,7 @@ static void warn(struct take_out *t, json_t *text)
 
 static bool is_trouble(const struct drain_row *row)
 {
-    return drain_meanings[row->state].status && !drain_row_is_awaited(row);
+    return drain_states[row->state].status && !drain_row_is_awaited(row);
 }
 
 static void report_lock(struct take_out *t, struct drain_row *row)
@@ -102,7 +102,7 @@ static void warn_of_lone_client(struct take_out *t)
         warn(t,
              json_sprintf("only one client has keys with a lease under '%s'. If it uses the raftd "
                           "of %s, its application stops. Start a second instance on another host",
-                          directory, leaver(t).text));
+                          directory, departing_label(t).text));
     }
     clients_done(&clients);
 }
@@ -120,7 +120,7 @@ void take_out_warn_of_last_instances(struct take_out *t)
                                  list->locks[i].label));
         }
     }
-    if (t->machine.step == PLANNED_REMOVE && !t->unlisted) {
+    if (t->machine.step == PLANNED_REMOVE && !t->list_error) {
         warn_of_lone_client(t);
     }
 }
@@ -195,7 +195,7 @@ static void put_stuck(const struct take_out *t, struct buf *out)
         const struct listed_lock *lock = locks_view_find(&d->list, row->label);
 
         if (row->state == DEPARTURE_STUCK ||
-            (d->is_set && lock->holder == d->member && lock->has_units)) {
+            (d->is_drained && lock->holder == d->member && lock->has_units)) {
             buf_printf(out, "%s: %s. ", row->label, row->message);
             break;
         }
@@ -245,14 +245,14 @@ static void warn_of_force(struct take_out *t, const struct refusal *refusal)
 
 static void refuse(struct take_out *t, const struct refusal *refusal)
 {
-    const bool is_unlisted = refusal->end == REMOVAL_REFUSE_UNMOVED && t->unlisted;
+    const bool is_unlisted = refusal->end == REMOVAL_REFUSE_UNMOVED && t->list_error;
     struct buf text = BUF_INIT;
 
     refusal->put(t, &text);
-    (void)ctl_fail(&t->error, is_unlisted ? t->unlisted : -RD_EWOULD_LOSE_QUORUM,
+    (void)ctl_fail(&t->error, is_unlisted ? t->list_error : -RD_EWOULD_LOSE_QUORUM,
                    "%s. %s, or use %s--force", buf_str(&text), refusal->advice,
                    command_takes(t->drain->inv->command, OPT_FORCE) ? "" : "remove-server ");
-    t->error.is_routine = refusal->end != REMOVAL_REFUSE_ABSENT;
+    t->error.hides_code = refusal->end != REMOVAL_REFUSE_ABSENT;
     buf_done(&text);
 }
 
@@ -289,7 +289,7 @@ static void warn_of_links(struct take_out *t)
 static void warn_of_unlisted(struct take_out *t)
 {
     warn(t,
-         json_sprintf("cannot move the locks of %s first: %s", leaver(t).text, t->error.message));
+         json_sprintf("cannot move the locks of %s first: %s", departing_label(t).text, t->error.message));
 }
 
 static void report_plan(struct take_out *t)
@@ -299,8 +299,8 @@ static void report_plan(struct take_out *t)
     if (t->machine.newcomer) { /* the newcomer votes now */
         take_out_warn_of_applications(t);
     }
-    if (t->machine.last == REMOVAL_MOVE && t->facts.takes_part) {
-        ctl_note(t->drain->ctl, "taking the locks from %s ...", leaver(t).text);
+    if (t->machine.last == REMOVAL_MOVE && t->facts.holds_or_awaits_lock) {
+        ctl_note(t->drain->ctl, "taking the locks from %s ...", departing_label(t).text);
     }
 }
 
@@ -315,7 +315,7 @@ static void warn_of_unfinished(struct take_out *t)
 
 void take_out_report(struct take_out *t, uint32_t notices)
 {
-    static void (*const tellers[REMOVAL_NOTICES])(struct take_out *) = {
+    static void (*const reporters[REMOVAL_NOTICES])(struct take_out *) = {
         [REMOVAL_AWAITS_STANDBYS] = report_wait,
         [REMOVAL_LOSES_TOLERANCE] = warn_of_tolerance,
         [REMOVAL_LACKS_LINK] = warn_of_links,
@@ -324,8 +324,8 @@ void take_out_report(struct take_out *t, uint32_t notices)
         [REMOVAL_UNFINISHED] = warn_of_unfinished};
 
     for (enum removal_notice n = 0; n < REMOVAL_NOTICES; n++) {
-        if (notices >> n & 1 && tellers[n]) {
-            tellers[n](t);
+        if (notices >> n & 1 && reporters[n]) {
+            reporters[n](t);
         }
     }
     for (const struct refusal *r = refusals; r < refusals + REFUSALS; r++) {
@@ -357,7 +357,7 @@ void take_out_warn_of_ca_key(struct take_out *t)
 
 void take_out_warn_of_interruption(struct take_out *t)
 {
-    warn(t, json_sprintf("interrupted: %s stays a member, and takes locks again%s", leaver(t).text,
+    warn(t, json_sprintf("interrupted: %s stays a member, and takes locks again%s", departing_label(t).text,
                          t->req.replaces ? ". Repeat this command to finish the replacement" : ""));
 }
 

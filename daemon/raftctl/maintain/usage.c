@@ -73,7 +73,7 @@ static int check_program(const char *name, struct ctl_error *e)
     if (error) {
         (void)ctl_fail(e, -error, "cannot run %s: %s", name, err_text(-error));
         e->status = spawn_status(error);
-        e->is_routine = true;
+        e->hides_code = true;
     }
     return -error;
 }

@@ -85,7 +85,7 @@ static bool add_to_subject(X509 *cert, int nid, const char *text)
 /* Sets the serial number, version, public key and validity of a new certificate. The validity
  * begins a day ago, because the clock of another host may be behind. The days count from
  * `earliest_now` at the earliest, so that they are not over when a wrong clock is corrected. */
-static bool begin(X509 *cert, EVP_PKEY *key, uint32_t days)
+static bool init_certificate(X509 *cert, EVP_PKEY *key, uint32_t days)
 {
     time_t now = now_s() > earliest_now ? now_s() : earliest_now;
     BIGNUM *serial = BN_new();
@@ -150,7 +150,7 @@ int ca_create(const char *cluster, struct buf *cert, struct buf *key, struct ctl
 {
     EVP_PKEY *pair = new_key();
     X509 *made = X509_new();
-    bool is_made = pair && made && begin(made, pair, CA_DAYS) && backdate(made) &&
+    bool is_made = pair && made && init_certificate(made, pair, CA_DAYS) && backdate(made) &&
                    set_ca_subject(made, cluster) && sign(made, ca_extensions, made, pair);
 
     if (is_made) {
@@ -172,7 +172,7 @@ static bool ends_before(const X509 *a, const X509 *b)
 /* Returns the known issuer of `cert`, or if `cert` is NULL, the CA certificate that matches the
  * key. Among several matches, it returns the one that is valid longest. Returns NULL if there is
  * none. */
-static X509 *find(const struct ca *a, X509 *cert)
+static X509 *find_ca_certificate(const struct ca *a, X509 *cert)
 {
     X509 *best = NULL;
 
@@ -195,8 +195,8 @@ static bool is_root(X509 *cert)
 
 static void find_chain(struct ca *a)
 {
-    for (X509 *ca = find(a, NULL); ca && a->chain_count < CHAIN_MAX;
-         ca = is_root(ca) ? NULL : find(a, ca)) {
+    for (X509 *ca = find_ca_certificate(a, NULL); ca && a->chain_count < CHAIN_MAX;
+         ca = is_root(ca) ? NULL : find_ca_certificate(a, ca)) {
         a->chain[a->chain_count++] = ca;
     }
 }
@@ -227,7 +227,7 @@ static int check_times(const struct ca *a, const char *key_path, struct ctl_erro
     return 0;
 }
 
-static int take(struct ca *a, const char *ca_path, const struct buf *key,
+static int load_key_and_chain(struct ca *a, const char *ca_path, const struct buf *key,
                 const char *key_path, struct ctl_error *e)
 {
     bool has_password = false;
@@ -271,7 +271,7 @@ int ca_from_pem(const struct buf *ca, const char *ca_path, const struct buf *key
     struct ca *a = mem_zalloc(sizeof *a);
 
     a->known = pem_certificates(ca);
-    int code = take(a, ca_path, key, key_path, e);
+    int code = load_key_and_chain(a, ca_path, key, key_path, e);
     if (code) {
         ca_free(a);
         return code;
@@ -443,7 +443,7 @@ static bool fill_node(const struct ca *a, const struct ca_request *r, X509 *cert
                       EVP_PKEY *key)
 {
     char name[32];
-    bool is_done = begin(cert, key, r->days ? r->days : CA_NODE_DAYS);
+    bool is_done = init_certificate(cert, key, r->days ? r->days : CA_NODE_DAYS);
 
     for (uint32_t i = 0; is_done && i < a->chain_count; i++) {
         is_done = !ends_before(a->chain[i], cert) ||

@@ -37,7 +37,7 @@ static const char *after_name(const char *text, const char *name, const char *en
     return *text && strchr(ends, *text) ? text + 1 : NULL;
 }
 
-static struct key_position find(const struct buf *text, const char *section, const char *key)
+static struct key_position find_key(const struct buf *text, const char *section, const char *key)
 {
     struct text_reader lines = text_reader_of(text);
     struct text_line next;
@@ -72,7 +72,7 @@ static struct key_position find(const struct buf *text, const char *section, con
 unsigned conf_text_get(const struct buf *text, const char *section, const char *key,
                        struct buf *typed)
 {
-    const struct key_position f = find(text, section, key);
+    const struct key_position f = find_key(text, section, key);
 
     if (f.line) {
         buf_put(typed, text->data + f.value, f.value_end - f.value);
@@ -115,7 +115,7 @@ static void put_comment(const char *typed, struct buf *out)
 
 void conf_text_set(struct buf *text, const char *section, const char *key, const char *value)
 {
-    const struct key_position f = find(text, section, key);
+    const struct key_position f = find_key(text, section, key);
     const char *eol = line_break(text);
     size_t at = f.example_end ? f.example_end : f.section_end;
     struct buf with = BUF_INIT, old = BUF_INIT;

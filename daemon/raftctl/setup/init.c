@@ -50,7 +50,7 @@ static int check_arguments(const struct invocation *inv, struct ctl_error *e)
                         inv->text[OPT_ADVERTISE]);
     }
     endpoint_text(&own, address);
-    return changes_take_address(address, address, e);
+    return changes_parse_address(address, address, e);
 }
 
 /* Returns the port from the configuration, or the default port. It is used if --advertise has no
@@ -78,7 +78,7 @@ static void choose_node(struct init *i)
                                  .source = "the command has",
                                  .replaces = s->is_unfinished && s->has_tls};
     if (i->node.id == 0) {
-        i->node.id = invitation_draw_id();
+        i->node.id = invitation_random_id();
     }
     i->ca_key_path = i->inv->set[OPT_CA_KEY] ? i->inv->text[OPT_CA_KEY] : s->files[HOST_CA_KEY];
 }
@@ -153,14 +153,14 @@ static int open_ca(struct init *i, struct ca **out, struct ctl_error *e)
                                              "--ca-key",
                                              i->ca_key_path);
     }
-    int code = place_check(i->ca_key_path, e);
+    int code = place_check_writable(i->ca_key_path, e);
     ca_warn_of_clock("init");
     code = code ? code : ca_create(i->node.cluster, &i->ca, &i->ca_key, e);
     return code ? code
                 : ca_from_pem(&i->ca, s->files[HOST_CA], &i->ca_key, i->ca_key_path, out, e);
 }
 
-static int issue(struct init *i, struct ctl_error *e)
+static int issue_certificate(struct init *i, struct ctl_error *e)
 {
     const struct ca_request request = {.cluster = i->node.cluster,
                                               .id = i->node.id,
@@ -195,7 +195,7 @@ static int write_all(struct init *i, struct ctl_error *e)
     code = code ? code : host_files_write(s, HOST_CERT, &i->cert, e);
     code = code ? code : host_files_write_settings(s, e);
     code =
-        code ? code : node_data_found(s->data_dir, i->node.id, i->host->plan.config.advertise, e);
+        code ? code : node_data_create_cluster(s->data_dir, i->node.id, i->host->plan.config.advertise, e);
     return code ? code : host_files_end(s, e);
 }
 
@@ -264,7 +264,7 @@ static void warn_of_name(const struct init *i)
     const char *name = i->host->plan.config.node_name;
     const char *mistaken = member_name_mistaken_for(name);
 
-    if (mistaken || !invitation_is_plain(name)) {
+    if (mistaken || !invitation_is_plain_name(name)) {
         ctl_warn("init",
                  "the name of this node, '%s', %s%s. Call the member by its id, %" PRIu32
                  ", or set another name, such as web1, in [node] of %s",
@@ -281,14 +281,14 @@ static int prepare(struct ctl *ctl, struct init *i, struct ctl_error *e)
     code = code ? code : host_files_check_data(i->host, e);
     code = code ? code : check_identity(i->host, e);
     code = code ? code : host_files_plan(i->host, &i->node, e);
-    code = code ? code : issue(i, e);
+    code = code ? code : issue_certificate(i, e);
     code = code ? code : host_files_stop_idle(ctl, i->host, e);
     code = code ? code : check_callers(ctl, i, was_running, e);
     code = code ? code : write_all(i, e);
     if (code == 0) {
         warn_of_name(i);
     }
-    if (code == 0 && !endpoint_is_here(&i->own)) {
+    if (code == 0 && !endpoint_is_this_host(&i->own)) {
         ctl_note(ctl,
                  "%s is not an address of this host. Unless a router forwards it here, the other "
                  "members will not reach this node. If it is a mistake, " CORRECT_ADDRESS,
@@ -314,7 +314,7 @@ int bootstrap_call(struct ctl *ctl, const struct invocation *inv, struct buf *an
                    struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
-    const int code = inv->set[OPT_FORCE] ? 0 : callers_ask(ctl, e);
+    const int code = inv->set[OPT_FORCE] ? 0 : callers_ask_raftd(ctl, e);
 
     return code ? code : command_ask(ctl, inv->command, &req, answer, e);
 }

@@ -41,7 +41,7 @@ struct inquiry {
 
 /* ---- What the links report ---- */
 
-static struct member_reply *asked_of(struct inquiry *q, raft_id id)
+static struct member_reply *reply_of(struct inquiry *q, raft_id id)
 {
     uint32_t i = 0;
 
@@ -69,18 +69,18 @@ static int on_check(void *arg, const struct peer_hello *hello, struct peer_refus
 
 static void on_failed(void *arg, raft_id peer, int code, const char *why, struct peer_dial_failure signs)
 {
-    struct member_reply *asked = asked_of(arg, peer);
+    struct member_reply *reply = reply_of(arg, peer);
 
     (void)signs;
     (void)code;
-    (void)snprintf(asked->why, sizeof asked->why, "%s", why);
+    (void)snprintf(reply->why, sizeof reply->why, "%s", why);
 }
 
 static void on_refused(void *arg, raft_id peer, const struct peer_refusal *refusal)
 {
     struct inquiry *q = arg;
 
-    asked_of(q, peer)->code = refusal->code;
+    reply_of(q, peer)->code = refusal->code;
     if (refusal->code == -RD_ENOT_READY && !q->open_since) {
         q->open_since = mono_now_ms();
     }
@@ -187,7 +187,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
     (void)arg;
 }
 
-static void await(const struct ctl *ctl, struct event_base *base, struct net *net,
+static void await_replies(const struct ctl *ctl, struct event_base *base, struct net *net,
                   const struct inquiry *q)
 {
     struct event *tick = event_new(base, -1, EV_PERSIST, on_tick, NULL);
@@ -207,7 +207,7 @@ static void await(const struct ctl *ctl, struct event_base *base, struct net *ne
     event_free(tick);
 }
 
-static void ask(const struct ctl *ctl, struct inquiry *q, struct tls_context *tls)
+static void dial_and_wait(const struct ctl *ctl, struct inquiry *q, struct tls_context *tls)
 {
     const struct net_config config = {.only_dials = true,
                                       .backoff_max_ms = REDIAL_MS,
@@ -226,7 +226,7 @@ static void ask(const struct ctl *ctl, struct inquiry *q, struct tls_context *tl
 
     rd_assert(base && net_open(base, &config, &ops, &net) == 0);
     dial(net, q);
-    await(ctl, base, net, q);
+    await_replies(ctl, base, net, q);
     net_close(net);
     event_base_free(base);
 }
@@ -244,7 +244,7 @@ static void fill_hello(const struct invitation *in, struct peer_hello *hello)
     memcpy(hello->address, in->address, sizeof hello->address);
 }
 
-int inquiry_ask(const struct ctl *ctl, const struct invitation *in, struct ctl_error *e)
+int inquiry_check_invitation(const struct ctl *ctl, const struct invitation *in, struct ctl_error *e)
 {
     const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
     struct tls_context *tls = pem_context(&node, e);
@@ -257,7 +257,7 @@ int inquiry_ask(const struct ctl *ctl, const struct invitation *in, struct ctl_e
     fill_hello(in, &q.hello);
     log_set_level(LOG_ERROR); /* the error has the reasons that net/ would log */
     (void)sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, &before);
-    ask(ctl, &q, tls);
+    dial_and_wait(ctl, &q, tls);
     (void)sigaction(SIGPIPE, &before, NULL);
     tls_context_unref(tls);
     return evaluate_replies(&q, e);

@@ -33,7 +33,7 @@ enum {
     BYTES_MAX = 48000,
 };
 
-bool invitation_is_plain(const char *name)
+bool invitation_is_plain_name(const char *name)
 {
     const uint8_t *bytes = (const uint8_t *)name;
     const size_t size = strlen(name);
@@ -48,12 +48,12 @@ bool invitation_is_plain(const char *name)
             return false;
         }
     }
-    return !typed_blank(name) && !typed_blank(name + last) && !typed_same(name, "");
+    return !typed_blank_size(name) && !typed_blank_size(name + last) && !typed_same(name, "");
 }
 
 int invitation_check_cluster(const char *name, struct ctl_error *e)
 {
-    if (invitation_is_plain(name)) {
+    if (invitation_is_plain_name(name)) {
         return 0;
     }
     return ctl_fail(e, -RD_EUSAGE,
@@ -62,7 +62,7 @@ int invitation_check_cluster(const char *name, struct ctl_error *e)
                     name, INVITATION_NAME_SIZE - 1);
 }
 
-uint32_t invitation_draw_id(void)
+uint32_t invitation_random_id(void)
 {
     uint32_t number;
 
@@ -90,10 +90,10 @@ static bool is_address(const char *text)
  * valid. */
 static const char *wrong_field(const struct invitation *in)
 {
-    if (!invitation_is_plain(in->cluster)) {
+    if (!invitation_is_plain_name(in->cluster)) {
         return "name of the cluster";
     }
-    if (in->name[0] ? !invitation_is_plain(in->name) : in->kind == INVITATION_NEW_HOST) {
+    if (in->name[0] ? !invitation_is_plain_name(in->name) : in->kind == INVITATION_NEW_HOST) {
         return "name of the node";
     }
     if (in->id == 0 || !is_address(in->address)) {
@@ -112,7 +112,7 @@ static const char *wrong_field(const struct invitation *in)
     return in->members_count || in->kind != INVITATION_NEW_HOST ? NULL : "list of members";
 }
 
-static int check(const struct invitation *in, struct ctl_error *e)
+static int check_invitation(const struct invitation *in, struct ctl_error *e)
 {
     const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
     const char *field = wrong_field(in);
@@ -218,7 +218,7 @@ static void put_line(struct buf *bytes, struct buf *line)
 int invitation_encode(const struct invitation *in, struct buf *line, struct ctl_error *e)
 {
     struct buf bytes = BUF_INIT;
-    int code = check(in, e);
+    int code = check_invitation(in, e);
 
     if (code) {
         return code;
@@ -289,7 +289,7 @@ static enum invitation_scan_status scan_without_prefix(struct invitation_scanner
 
 /* Returns the next base64 digit, skipping filler. Returns 0 at the end of the text, and -1 at any
  * other character. */
-static int next(struct invitation_scanner *s)
+static int next_digit(struct invitation_scanner *s)
 {
     while (s->at < s->end && is_filler(*s->at)) {
         s->at++;
@@ -302,9 +302,9 @@ static int next(struct invitation_scanner *s)
 
 static enum invitation_scan_status scan_version(struct invitation_scanner *s)
 {
-    int c = next(s);
+    int c = next_digit(s);
 
-    for (; c >= '0' && c <= '9' && s->version < 1000; c = next(s)) {
+    for (; c >= '0' && c <= '9' && s->version < 1000; c = next_digit(s)) {
         s->version = 10 * s->version + (uint32_t)(c - '0');
     }
     return c == '_' ? WHOLE : c == 0 ? CUT : ALTERED;
@@ -313,7 +313,7 @@ static enum invitation_scan_status scan_version(struct invitation_scanner *s)
 static enum invitation_scan_status scan_digits(struct invitation_scanner *s, size_t count)
 {
     while (s->digits.size < count) {
-        int c = next(s);
+        int c = next_digit(s);
         if (c <= 0) {
             return c == 0 ? CUT : ALTERED;
         }
@@ -504,7 +504,7 @@ static int take_bytes(const struct invitation_scanner *s, const struct buf *byte
         return ctl_fail(e, -RD_EINVALID,
                         "the invitation was altered: its fields cannot be read. " AGAIN);
     }
-    return check(out, e);
+    return check_invitation(out, e);
 }
 
 int invitation_decode(const char *text, size_t size, struct invitation *out, struct ctl_error *e)

@@ -106,7 +106,7 @@ static int check_joined(const struct join *j, struct ctl_error *e)
  * other voters, this host may have the real data while the inviting host has lost its own, so no
  * command that deletes anything is offered. The exception is an invitation from its own cluster,
  * which gives out the name or the address only after it has removed this node. */
-static void put_way_out(const struct host_files *s, bool is_same, struct buf *out)
+static void put_reset_advice(const struct host_files *s, bool is_same, struct buf *out)
 {
     if (is_same && s->data.other_voters) {
         next_step_put_reset(s,
@@ -140,7 +140,7 @@ static int check_data(const struct join *j, struct ctl_error *e)
     if (units_same_address(plan_get(&s->plan, "node", "advertise", TYPED_WORD).value,
                            j->in->address) ||
         strcmp(plan_get(&s->plan, "node", "name", TYPED_TEXT).value, j->in->name) == 0) {
-        put_way_out(s, is_same, &reset);
+        put_reset_advice(s, is_same, &reset);
     }
     int code = ctl_fail(e, is_same ? -RD_EALREADY_MEMBER : -RD_EWRONG_CLUSTER,
                         "this host is node %" PRIu32
@@ -195,7 +195,7 @@ static int check_host(const struct join *j, struct ctl_error *e)
     struct host_port own;
 
     rd_assert(units_parse_host_port(j->in->address, &own) == 0);
-    if (j->force || endpoint_is_here(&own)) {
+    if (j->force || endpoint_is_this_host(&own)) {
         return 0;
     }
     return ctl_fail(
@@ -226,7 +226,7 @@ static int check_former_invitation(const struct join *j, struct ctl_error *e)
     }
     former.cert = j->cert;
     former.key = key;
-    const int answer = inquiry_ask(j->ctl, &former, e);
+    const int answer = inquiry_check_invitation(j->ctl, &former, e);
     secret_done(&key);
     if (answer == -RD_EALREADY_MEMBER) {
         return ctl_fail(e, answer,
@@ -256,7 +256,7 @@ static int check_former_invitation(const struct join *j, struct ctl_error *e)
 
 static int ask_cluster(struct join *j, bool needs_answer, struct ctl_error *e)
 {
-    int code = inquiry_ask(j->ctl, j->in, e);
+    int code = inquiry_check_invitation(j->ctl, j->in, e);
 
     j->is_unanswered = code == -RD_EUNREACHABLE;
     if (j->is_unanswered && !needs_answer) {
@@ -299,7 +299,7 @@ static void plan_shared(const struct join *j)
             continue;
         }
         rows[i].write(rows[i].value, text, sizeof text);
-        plan_offer(&j->host->plan, rows[i].section, rows[i].key, text);
+        plan_set_default(&j->host->plan, rows[i].section, rows[i].key, text);
         if (rows[i].read(own.value, &value) == 0 && value != rows[i].value) {
             ctl_note(j->ctl,
                      "[%s] %s stays %s, but the cluster has %s: make it the same on all nodes",
@@ -366,7 +366,7 @@ static int prepare(struct join *j, struct ctl_error *e)
 
 /* Checks that the invitation of an already prepared host is still open. It also succeeds if the
  * leader has meanwhile admitted this host's raftd. */
-static int confirm(struct join *j, struct ctl_error *e)
+static int confirm_invitation(struct join *j, struct ctl_error *e)
 {
     struct host_files *s = j->host;
     struct ctl_error ignored;
@@ -394,7 +394,7 @@ static int join_host(struct join *j, struct ctl_error *e)
     } else if (next.is_changed) {
         code = prepare(j, e);
     } else {
-        code = confirm(j, e);
+        code = confirm_invitation(j, e);
     }
     code = code ? code : next_step_print(j->ctl, s, &next, e);
     secret_done(&j->cert);
@@ -428,7 +428,7 @@ int join_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
     code = code ? code : invitation_input_read(&in, e);
     if (code == 0) {
         code = in.kind == INVITATION_NEW_HOST ? take_invitation(ctl, inv, &in, e)
-                                              : renewal_take(ctl, inv, &in, e);
+                                              : renewal_apply_and_print(ctl, inv, &in, e);
     }
     invitation_done(&in);
     return code;

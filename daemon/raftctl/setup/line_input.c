@@ -16,8 +16,8 @@ enum {
     QUIET_PARTIAL_MS = 2000, /* the same if the invitation is not complete */
 };
 
-static const int endings[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
-enum { ENDINGS = sizeof endings / sizeof endings[0] };
+static const int termination_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
+enum { ENDINGS = sizeof termination_signals / sizeof termination_signals[0] };
 
 static struct termios saved; /* for the signal handler */
 
@@ -96,7 +96,7 @@ static int read_terminal(struct buf *text)
     silent.c_cc[VTIME] = 0;
     silent.c_cc[VSUSP] = _POSIX_VDISABLE;
     for (size_t i = 0; i < ENDINGS; i++) {
-        (void)sigaction(endings[i], &restore, &before[i]);
+        (void)sigaction(termination_signals[i], &restore, &before[i]);
     }
     int code = tcsetattr(STDIN_FILENO, TCSANOW, &silent) ? -errno : 0;
     if (code == 0) {
@@ -107,7 +107,7 @@ static int read_terminal(struct buf *text)
         (void)fputc('\n', stderr);
     }
     for (size_t i = 0; i < ENDINGS; i++) {
-        (void)sigaction(endings[i], &before[i], NULL);
+        (void)sigaction(termination_signals[i], &before[i], NULL);
     }
     return code;
 }

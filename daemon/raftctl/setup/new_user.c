@@ -27,7 +27,7 @@ static int print(const struct ctl *ctl, const struct user *user, const char *sec
         jw_object_end(&json);
     } else {
         buf_printf(&out, "secret of %s, shown only now: %s\n", user->name, secret);
-        ctl_say(&out); /* on stderr, so that the secret never gets into the users file */
+        ctl_print_stderr(&out); /* on stderr, so that the secret never gets into the users file */
     }
     int code = ctl_write_line(ctl->json ? &out : &line, e);
     buf_done(&line);

@@ -62,7 +62,7 @@ static int inspect_job(const void *data_dir, void *answer)
     return code;
 }
 
-static int run(const char *data_dir, child_job *job, const void *arg, struct node_data *answer,
+static int run_in_child(const char *data_dir, child_job *job, const void *arg, struct node_data *answer,
                struct ctl_error *e)
 {
     struct buf reason = BUF_INIT;
@@ -94,7 +94,7 @@ static void ask_raftd(const struct ctl *ctl, struct node_data *out)
 int node_data_inspect(const struct ctl *ctl, const char *data_dir, struct node_data *out,
                    struct ctl_error *e)
 {
-    int code = run(data_dir, inspect_job, data_dir, out, e);
+    int code = run_in_child(data_dir, inspect_job, data_dir, out, e);
 
     if (code == 0 && out->is_running) {
         ask_raftd(ctl, out);
@@ -124,7 +124,7 @@ static int discard_job(const void *arg, void *answer)
 
 int node_data_discard(const char *data_dir, const struct node_data *seen, struct ctl_error *e)
 {
-    int code = run(data_dir, discard_job, &(struct discarding){data_dir, seen->kind}, NULL, e);
+    int code = run_in_child(data_dir, discard_job, &(struct discarding){data_dir, seen->kind}, NULL, e);
 
     if (code == -RD_ENOT_READY) {
         return ctl_fail(e, code,
@@ -153,7 +153,7 @@ static struct state *first_state(void)
     return state;
 }
 
-int node_data_found(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e)
+int node_data_create_cluster(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e)
 {
     struct new_store f = {
         .data_dir = data_dir,
@@ -164,7 +164,7 @@ int node_data_found(const char *data_dir, uint32_t id, const char *address, stru
     (void)snprintf(f.self.address, sizeof f.self.address, "%s", address);
     entropy_fill(&f.cluster, sizeof f.cluster);
     memcpy(&f.at.chain, f.cluster.bytes, sizeof f.at.chain);
-    int code = run(data_dir, new_store_create, &f, NULL, e);
+    int code = run_in_child(data_dir, new_store_create, &f, NULL, e);
     state_free(f.state);
     return code;
 }

@@ -11,8 +11,8 @@
 enum node_data_kind {
     DATA_NONE,
     DATA_UNUSED,     /* a store that was never in a cluster, or was reset */
-    DATA_HALF_MADE,  /* node_data_found() or `restore` was interrupted */
-    DATA_FOUNDED,    /* made by node_data_found(), and raftd has not used it */
+    DATA_HALF_MADE,  /* node_data_create_cluster() or `restore` was interrupted */
+    DATA_FOUNDED,    /* made by node_data_create_cluster(), and raftd has not used it */
     DATA_MEMBER,     /* any other store with entries or votes */
     DATA_REMOVED,    /* of a node that was removed from its cluster */
     DATA_UNANSWERED, /* a raftd uses the directory, and does not answer */
@@ -36,6 +36,6 @@ int node_data_inspect(const struct ctl *ctl, const char *data_dir, struct node_d
 int node_data_discard(const char *data_dir, const struct node_data *seen, struct ctl_error *e);
 
 /* Creates the store of a new cluster with this node as its only voter, in an empty directory. */
-int node_data_found(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e);
+int node_data_create_cluster(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e);
 
 #endif

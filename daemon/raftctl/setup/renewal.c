@@ -66,7 +66,7 @@ static int check_address(const struct cert_renewal *r, struct ctl_error *e)
 {
     struct roster roster = {0};
 
-    if (r->data.is_running && roster_ask(r->ctl, &roster, e)) {
+    if (r->data.is_running && roster_read(r->ctl, &roster, e)) {
         return e->code;
     }
     const struct roster_member *self = roster_by_id(&roster, r->in->id);
@@ -101,9 +101,9 @@ static int check_data(const struct cert_renewal *r, struct ctl_error *e)
 static int read_files(struct cert_renewal *r, struct ctl_error *e)
 {
     const struct config *c = &r->config;
-    int code = place_check(c->tls_key, e);
+    int code = place_check_writable(c->tls_key, e);
 
-    code = code ? code : place_check(c->tls_cert, e);
+    code = code ? code : place_check_writable(c->tls_cert, e);
     if (code) {
         return code;
     }
@@ -183,7 +183,7 @@ static bool checks_others(const struct cert_renewal *r)
     return r->data.is_running && !r->force;
 }
 
-static int switch_on(const struct cert_renewal *r, struct ctl_error *e)
+static int enable_tls(const struct cert_renewal *r, struct ctl_error *e)
 {
     const char *socket = r->ctl->socket;
     struct host_files *host = NULL;
@@ -229,7 +229,7 @@ static int write_ca_file(const struct cert_renewal *r, const struct buf *before,
     return code;
 }
 
-static int trust(const struct cert_renewal *r, struct ctl_error *e)
+static int add_trusted_ca(const struct cert_renewal *r, struct ctl_error *e)
 {
     if (certificate_is_signed_by(&r->in->cert, &r->ca)) {
         return 0;
@@ -277,7 +277,7 @@ static int take_step(struct cert_renewal *r, struct ctl_error *e)
 {
     static int (*const steps[INVITATION_KINDS])(const struct cert_renewal *, struct ctl_error *) = {
         [INVITATION_RENEWAL] = renew,
-        [INVITATION_TRUST] = trust,
+        [INVITATION_TRUST] = add_trusted_ca,
         [INVITATION_TRUST_ONLY] = trust_only};
     const int lock = host_files_lock(r->config.tls_key, e);
     int code = lock < 0 ? lock : read_files(r, e);
@@ -401,7 +401,7 @@ static int apply(struct cert_renewal *r, struct ctl_error *e)
         code = take_step(r, e);
     } else if (code == 0) {
         code =
-            r->in->kind == INVITATION_RENEWAL ? switch_on(r, e) : refuse_without_certificate(r, e);
+            r->in->kind == INVITATION_RENEWAL ? enable_tls(r, e) : refuse_without_certificate(r, e);
     }
     return code || !r->data.is_running ? code : reload(r, e);
 }
@@ -429,7 +429,7 @@ static int run(struct ctl *ctl, const struct invocation *inv, const struct invit
     return code;
 }
 
-int renewal_take(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
+int renewal_apply_and_print(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
                  struct ctl_error *e)
 {
     return run(ctl, inv, in, true, e);

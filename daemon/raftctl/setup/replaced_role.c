@@ -6,7 +6,7 @@
 
 /* Sends `command` for the replacement key of the host `name`. Returns -RD_ENOT_FOUND if there is no
  * such key. */
-static int ask(struct ctl *ctl, const char *command, const char *name, const char *value,
+static int request_key(struct ctl *ctl, const char *command, const char *name, const char *value,
                struct ctl_error *e)
 {
     struct buf key = BUF_INIT;
@@ -25,7 +25,7 @@ static int ask(struct ctl *ctl, const char *command, const char *name, const cha
 int replaced_role_read(struct ctl *ctl, const char *name, bool *is_learner, struct ctl_error *e)
 {
     struct ctl_error error = {0};
-    const int code = ask(ctl, "get", name, NULL, &error);
+    const int code = request_key(ctl, "get", name, NULL, &error);
 
     *is_learner = code == 0;
     if (code == 0 || code == -RD_ENOT_FOUND) {
@@ -38,9 +38,9 @@ int replaced_role_read(struct ctl *ctl, const char *name, bool *is_learner, stru
 int replaced_role_write(struct ctl *ctl, const char *name, bool is_learner, struct ctl_error *e)
 {
     if (!is_learner) {
-        return ask(ctl, "del", name, NULL, e);
+        return request_key(ctl, "del", name, NULL, e);
     }
-    if (ask(ctl, "put", name, "learner", e)) {
+    if (request_key(ctl, "put", name, "learner", e)) {
         return ctl_fail(e, e->code,
                         "cannot store that the new host replaces a learner, so no member was "
                         "changed: %s. With --learner, the command stores nothing",

@@ -97,7 +97,7 @@ void plan_set(struct settings_plan *p, const char *section, const char *key, con
     }
 }
 
-void plan_record(struct settings_plan *p, const char *section, const char *key)
+void plan_persist_variable(struct settings_plan *p, const char *section, const char *key)
 {
     const struct setting given = plan_get(p, section, key, TYPED_TEXT);
     struct buf planned = BUF_INIT;
@@ -108,10 +108,10 @@ void plan_record(struct settings_plan *p, const char *section, const char *key)
     buf_done(&planned);
 }
 
-void plan_offer(struct settings_plan *p, const char *section, const char *key, const char *value)
+void plan_set_default(struct settings_plan *p, const char *section, const char *key, const char *value)
 {
     if (plan_get(p, section, key, TYPED_TEXT).is_given) {
-        plan_record(p, section, key);
+        plan_persist_variable(p, section, key);
     } else {
         plan_set(p, section, key, value);
     }

@@ -45,10 +45,10 @@ void plan_set(struct settings_plan *p, const char *section, const char *key, con
 void plan_assume(struct settings_plan *p, const char *section, const char *key, const char *value);
 /* Plans to write the value of the key's environment variable to the file, because a service does
  * not start with the caller's environment. Does nothing if the file or a change has the key. */
-void plan_record(struct settings_plan *p, const char *section, const char *key);
+void plan_persist_variable(struct settings_plan *p, const char *section, const char *key);
 /* Plans a default: calls plan_set() if the operator has not set the key, and otherwise
- * plan_record(). */
-void plan_offer(struct settings_plan *p, const char *section, const char *key, const char *value);
+ * plan_persist_variable(). */
+void plan_set_default(struct settings_plan *p, const char *section, const char *key, const char *value);
 
 /* Records that a setting contradicts the command. `why` continues the sentence of the message. */
 void plan_conflict(struct settings_plan *p, const char *name, const struct setting *s,

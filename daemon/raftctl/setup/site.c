@@ -46,7 +46,7 @@ bool host_files_is_member(const struct host_files *s)
 
 int host_files_read(const char *path, struct buf *out, struct stat *st, struct ctl_error *e)
 {
-    const int fd = place_read(path, e);
+    const int fd = place_open_for_reading(path, e);
 
     if (fd < 0) {
         return fd;
@@ -149,9 +149,9 @@ static void find_data_dir(struct host_files *s)
     const struct setting given = plan_get(&s->plan, "node", "data_dir", TYPED_TEXT | TYPED_PATH);
     const bool is_system = geteuid() == 0 && place_is_same(s->config, SERVICE_CONFIG);
 
-    s->is_beside =
+    s->is_beside_config =
         !is_system && (given.is_given || !s->id || access(DEFAULT_DATA_DIR "/log", F_OK) != 0);
-    if (given.is_given || !s->is_beside) {
+    if (given.is_given || !s->is_beside_config) {
         (void)snprintf(s->data_dir, sizeof s->data_dir, "%s",
                        given.is_given ? given.value : DEFAULT_DATA_DIR);
     } else {
@@ -165,7 +165,7 @@ static void find_socket(struct host_files *s)
 {
     const struct setting given = plan_get(&s->plan, "admin", "socket", TYPED_TEXT);
 
-    if (given.is_given || !s->is_beside) {
+    if (given.is_given || !s->is_beside_config) {
         (void)snprintf(s->socket, sizeof s->socket, "%s",
                        given.is_given ? given.value : CTL_SOCKET_DEFAULT);
     } else {
@@ -189,7 +189,7 @@ static const char *out_of_reach(const struct host_files *s, char socket_dir[HOST
                  {socket_dir, s->is_service ? F_OK : W_OK}};
 
     for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++) {
-        if (!owner_may(&s->owner, needs[i].path, needs[i].mode)) {
+        if (!owner_may_access(&s->owner, needs[i].path, needs[i].mode)) {
             return needs[i].path;
         }
     }
@@ -204,7 +204,7 @@ static void find_owner(struct host_files *s)
 
     s->owner = owner_of(s->data_dir);
     find_socket(s);
-    if (s->owner.name[0] && s->is_beside && out_of_reach(s, socket_dir)) {
+    if (s->owner.name[0] && s->is_beside_config && out_of_reach(s, socket_dir)) {
         s->owner = owner_caller();
         find_socket(s);
     }
@@ -224,7 +224,7 @@ static int check_reach(const struct host_files *s, struct ctl_error *e)
     }
     int code = place_open(s->socket, false, &p, e);
     if (code == 0) {
-        code = p.has_dir || s->is_service ? 0 : place_check(socket_dir, e);
+        code = p.has_dir || s->is_service ? 0 : place_check_writable(socket_dir, e);
         place_close(&p);
     }
     return code;
@@ -286,7 +286,7 @@ int host_files_open(struct ctl *ctl, const struct invocation *inv, struct host_f
 
     s->lock = -1;
     (void)umask(077);
-    int code = place_check(path, e);
+    int code = place_check_writable(path, e);
     code = code ? code : find_paths(s, path, e);
     code = code || access(s->dir, F_OK) ? code : lock(s, e);
     code = code ? code : plan_open(s->config, &s->plan, e);
@@ -373,12 +373,12 @@ static void plan_tls(struct host_files *s)
 
 /* ---- The listen addresses ---- */
 
-static bool fits(const struct host_files *s, const struct setup_node *node, const struct host_port *own,
+static bool listen_serves_address(const struct host_files *s, const struct setup_node *node, const struct host_port *own,
                  const struct host_port *listen)
 {
     const struct setting advertise = plan_get(&s->plan, "node", "advertise", TYPED_WORD);
 
-    if (!endpoint_arrives(own, listen)) {
+    if (!endpoint_reaches_listener(own, listen)) {
         return false;
     }
     if (units_same_address(advertise.value, node->address)) {
@@ -397,8 +397,8 @@ static void plan_listen(struct host_files *s, const struct setup_node *node, con
     char text[UNITS_ADDRESS_SIZE];
 
     if (old.is_given
-            ? units_parse_host_port(old.value, &listen) || fits(s, node, own, &listen)
-            : s->is_template && own->port == listen.port && endpoint_arrives(own, &listen)) {
+            ? units_parse_host_port(old.value, &listen) || listen_serves_address(s, node, own, &listen)
+            : s->is_template && own->port == listen.port && endpoint_reaches_listener(own, &listen)) {
         if (listener_would_miss(&listen, node->address, false)) {
             ctl_warn(s->config,
                      "the other members will connect to %s, which listen = %s does not serve. "
@@ -411,7 +411,7 @@ static void plan_listen(struct host_files *s, const struct setup_node *node, con
         plan_conflict(&s->plan, "[node] listen", &old, "but the other members will connect to %s",
                       node->address);
     }
-    listen = endpoint_listener(own);
+    listen = endpoint_listen_address(own);
     endpoint_text(&listen, text);
     plan_set(&s->plan, "node", "listen", text);
 }
@@ -442,10 +442,10 @@ static int plan_beside(struct host_files *s, const struct host_port *own, struct
                         s->socket, strlen(s->socket), sizeof s->plan.config.admin_socket - 1,
                         s->config);
     }
-    plan_offer(&s->plan, "node", "data_dir", s->data_dir);
-    plan_offer(&s->plan, "admin", "socket", s->socket);
+    plan_set_default(&s->plan, "node", "data_dir", s->data_dir);
+    plan_set_default(&s->plan, "admin", "socket", s->socket);
     if (!s->owner.name[0]) { /* the caller runs raftd, and needs no group */
-        plan_offer(&s->plan, "admin", "group", "");
+        plan_set_default(&s->plan, "admin", "group", "");
     }
     plan_http(s, own);
     return 0;
@@ -459,11 +459,11 @@ static int plan_settings(struct host_files *s, const struct setup_node *node, st
     plan_identity(s, node);
     plan_listen(s, node, &own);
     plan_tls(s);
-    plan_record(&s->plan, "node", "name");
-    plan_record(&s->plan, "node", "listen");
-    plan_record(&s->plan, "node", "data_dir");
-    plan_record(&s->plan, "admin", "socket");
-    int code = s->is_beside ? plan_beside(s, &own, e) : 0;
+    plan_persist_variable(&s->plan, "node", "name");
+    plan_persist_variable(&s->plan, "node", "listen");
+    plan_persist_variable(&s->plan, "node", "data_dir");
+    plan_persist_variable(&s->plan, "admin", "socket");
+    int code = s->is_beside_config ? plan_beside(s, &own, e) : 0;
     code = code ? code : plan_check(&s->plan, e);
     if (code == 0 && !s->is_template &&
         config_origin(&s->plan.config, "node", "name").is_computed) {
@@ -551,7 +551,7 @@ static int check_data_dir(const struct host_files *s, struct ctl_error *e)
             s->config, s->data_dir);
     }
     if (stat(s->data_dir, &st)) {
-        return place_check(s->data_dir, e);
+        return place_check_writable(s->data_dir, e);
     }
     if (access(s->data_dir, W_OK)) {
         return ctl_fail(e, errno == EACCES ? -RD_EPERMISSION : -RD_EINVALID,
@@ -567,7 +567,7 @@ int host_files_plan(struct host_files *s, const struct setup_node *node, struct 
     int code = plan_settings(s, node, e);
 
     for (size_t i = HOST_KEY; code == 0 && i < HOST_FILE_COUNT; i++) {
-        code = place_check(s->files[i], e);
+        code = place_check_writable(s->files[i], e);
     }
     code = code ? code : check_data_dir(s, e);
     return code ? code : check_reach(s, e);

@@ -31,7 +31,7 @@ struct host_files {
     char data_dir[HOST_PATH_SIZE], socket[HOST_PATH_SIZE];
     bool is_default; /* raftd reads this configuration by default */
     bool is_service; /* systemd starts raftd with this configuration */
-    bool is_beside;  /* data and sockets are beside the configuration, unless set */
+    bool is_beside_config;  /* data and sockets are beside the configuration, unless set */
     bool is_unfinished;
     bool has_tls;     /* [tls] names a certificate */
     bool is_template; /* the file has [tls] and no id, so a tool owns it */

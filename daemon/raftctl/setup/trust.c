@@ -32,14 +32,14 @@ static int find_behind(struct ctl *ctl, is_behind_fn *is_behind, const struct is
     const mono_ms deadline = mono_now_ms() + NEWS_MS;
 
     do {
-        if (roster_ask(ctl, r, e)) {
+        if (roster_read(ctl, r, e)) {
             return e->code;
         }
         *out = NULL;
         for (const struct roster_member *m = r->members; !*out && m < r->members + r->count; m++) {
             *out = m->id != r->self && !m->is_invited && is_behind(m, issuers) ? m : NULL;
         }
-    } while (*out && wait_again(deadline, POLL_MS));
+    } while (*out && wait_before_retry(deadline, POLL_MS));
     return 0;
 }
 
@@ -63,7 +63,7 @@ int trust_check_trusted(struct ctl *ctl, const struct issuers *issuers, struct c
                     "%s does not trust the CA of the new certificate yet, and would refuse "
                     "this node. Nothing was changed. First give raftctl join there the output of: "
                     "raftctl invite %s --trust",
-                    roster_label(m).text, roster_word(m).text);
+                    roster_label(m).text, roster_argument(m).text);
 }
 
 int trust_check_renewed(struct ctl *ctl, const struct issuers *issuers, struct ctl_error *e)
@@ -88,5 +88,5 @@ int trust_check_renewed(struct ctl *ctl, const struct issuers *issuers, struct c
                     "%s has no certificate of this CA yet, and this node would refuse it. "
                     "Nothing was changed. First give raftctl join there the output of: raftctl "
                     "invite %s --renew",
-                    roster_label(m).text, roster_word(m).text);
+                    roster_label(m).text, roster_argument(m).text);
 }

@@ -20,7 +20,7 @@ void cell_put_bytes(const json_t *row, const char *field, struct buf *out)
 {
     struct buf bytes = BUF_INIT;
     struct buf text = BUF_INIT;
-    bool is_cut = strcmp(field, "value") == 0 && answer_says(row, "value_cut");
+    bool is_cut = strcmp(field, "value") == 0 && answer_is_true(row, "value_cut");
 
     if (strcmp(field, "name") == 0) {
         cell_put_name(row, &bytes);
@@ -28,7 +28,7 @@ void cell_put_bytes(const json_t *row, const char *field, struct buf *out)
         (void)answer_bytes(row, field, &bytes);
     }
     terminal_escaped(&text, bytes.data, bytes.size);
-    terminal_safe(out, buf_str(&text));
+    terminal_put_safe(out, buf_str(&text));
     buf_put_str(out, is_cut ? ".." : bytes.size ? "" : "-");
     buf_done(&bytes);
     buf_done(&text);

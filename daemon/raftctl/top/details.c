@@ -23,7 +23,7 @@ static bool is_under(const struct view_cursor *cursor, const json_t *row)
 }
 
 /* Returns the row of the lock under the cursor, or -1 if that lock is not listed. */
-static int64_t find(const struct view_cursor *cursor, const json_t *rows)
+static int64_t find_cursor_row(const struct view_cursor *cursor, const json_t *rows)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         if (is_under(cursor, json_array_get(rows, i))) {
@@ -33,7 +33,7 @@ static int64_t find(const struct view_cursor *cursor, const json_t *rows)
     return -1;
 }
 
-static void place(struct view_cursor *cursor, const json_t *rows, int64_t row)
+static void place_cursor(struct view_cursor *cursor, const json_t *rows, int64_t row)
 {
     int64_t last = (int64_t)json_array_size(rows) - 1;
     struct buf name = BUF_INIT;
@@ -55,11 +55,11 @@ void details_move_cursor(const json_t *overview, struct view *view)
     }
     json_t *rows =
         list_ordered(&lists[LIST_LOCKS], overview, view->order, view->reversed, view->page == 0);
-    int64_t row = find(cursor, rows);
+    int64_t row = find_cursor_row(cursor, rows);
     if (row >= 0 || cursor->size == 0) {
-        place(cursor, rows, row + view->moved);
+        place_cursor(cursor, rows, row + view->moved);
     } else if (!view->details) {
-        place(cursor, rows, (int64_t)cursor->row + view->moved);
+        place_cursor(cursor, rows, (int64_t)cursor->row + view->moved);
     }
     view->details = view->details && cursor->size;
     json_decref(rows);
@@ -81,7 +81,7 @@ static void add_changes(struct picture *p, const struct scene *scene)
         picture_take(p, STYLE_PLAIN, &text);
         p->lines[head].style = STYLE_HEAD;
     }
-    if (answer_says(scene->lock_history, "changes_cut")) {
+    if (answer_is_true(scene->lock_history, "changes_cut")) {
         picture_add(p, STYLE_PLAIN, "(this node no longer has the older changes)");
     }
     json_decref(changes);
@@ -91,7 +91,7 @@ struct picture details_of(const struct scene *scene, const struct view_cursor *c
 {
     struct picture p = {.columns = scene->columns};
     json_t *rows = locks_rows(scene->overview);
-    int64_t row = find(cursor, rows);
+    int64_t row = find_cursor_row(cursor, rows);
     struct buf text = BUF_INIT;
 
     buf_put_str(&text, "lock      ");
@@ -104,7 +104,7 @@ struct picture details_of(const struct scene *scene, const struct view_cursor *c
     }
     if (scene->lock_refusal) {
         buf_put_str(&text, "history   ");
-        terminal_safe(&text, scene->lock_refusal);
+        terminal_put_safe(&text, scene->lock_refusal);
     }
     picture_wrap(&p, STYLE_PLAIN, &text, STATUS_INDENT);
     if (is_under(cursor, scene->lock_history)) {

@@ -7,7 +7,7 @@ enum { SILENCE_MS = 1000 };
 
 /* Connects if necessary, and requests an overview without blocking. Only one request is open at a
  * time, so the socket always has space for it. */
-static int ask(struct feed *f, uint64_t now, struct ctl_error *e)
+static int request_overview(struct feed *f, uint64_t now, struct ctl_error *e)
 {
     struct ctl *ctl = f->ctl;
     uint64_t id = 0;
@@ -19,7 +19,7 @@ static int ask(struct feed *f, uint64_t now, struct ctl_error *e)
     return code ? code : client_send_name(ctl->client, "overview", ctl->timeout_ms, 0, &id, e);
 }
 
-static int ask_history(struct feed *f, uint64_t now, struct ctl_error *e)
+static int request_history(struct feed *f, uint64_t now, struct ctl_error *e)
 {
     const struct view_cursor *lock = &f->view->cursor;
     struct admin_request req = {.command = "lock-history",
@@ -39,19 +39,19 @@ static int take_history(struct feed *f, const struct admin_reply *reply)
 {
     json_decref(f->lock_history);
     f->lock_history = reply->code ? NULL : client_json(reply);
-    f->lock_refusal.code = reply->code ? command_refused(f->command, reply, &f->lock_refusal) : 0;
+    f->lock_refusal.code = reply->code ? command_fail_refused(f->command, reply, &f->lock_refusal) : 0;
     f->waits = false;
     return 1;
 }
 
-static int take(struct feed *f, const struct admin_reply *reply, uint64_t now, struct ctl_error *e)
+static int take_overview(struct feed *f, const struct admin_reply *reply, uint64_t now, struct ctl_error *e)
 {
     if (reply->code) {
-        return command_refused(f->command, reply, e);
+        return command_fail_refused(f->command, reply, e);
     }
     json_t *overview = client_json(reply);
     if (!overview) {
-        return command_unreadable(f->ctl, e);
+        return command_fail_unreadable(f->ctl, e);
     }
     if (command_check_release(json_object_get(overview, "status"), e)) {
         json_decref(overview);
@@ -63,7 +63,7 @@ static int take(struct feed *f, const struct admin_reply *reply, uint64_t now, s
     f->waits = false;
     f->trouble.code = 0;
     rates_take(&f->rates, overview);
-    return f->view->details && f->view->cursor.size ? ask_history(f, now, e) : 1;
+    return f->view->details && f->view->cursor.size ? request_history(f, now, e) : 1;
 }
 
 /* Receives a reply without blocking. Returns 1 if one has come, 0 if not, or a negative code. */
@@ -75,7 +75,7 @@ static int receive(struct feed *f, uint64_t now, struct ctl_error *e)
     if (code) {
         return code == -RD_ETIMEOUT ? 0 : code;
     }
-    code = f->asks_history ? take_history(f, &reply) : take(f, &reply, now, e);
+    code = f->asks_history ? take_history(f, &reply) : take_overview(f, &reply, now, e);
     admin_reply_done(&reply);
     return code;
 }
@@ -95,7 +95,7 @@ bool feed_step(struct feed *f, uint64_t now)
 
     if (now >= f->due) {
         f->due = now + FEED_EVERY_MS;
-        code = f->waits ? 0 : ask(f, now, &e);
+        code = f->waits ? 0 : request_overview(f, now, &e);
     }
     if (code == 0 && f->ctl->client) {
         code = receive(f, now, &e);

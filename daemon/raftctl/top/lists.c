@@ -53,7 +53,7 @@ static void reason_cell(struct table *t, const json_t *change, bool for_scripts)
 
 static void fill_members(const json_t *overview, const json_t *rows, struct table *t)
 {
-    status_members(json_object_get(overview, "status"), rows, t);
+    status_fill_member_table(json_object_get(overview, "status"), rows, t);
 }
 
 enum { LEASE_ID, LEASE_TTL, LEASE_KEYS, LEASE_LOCK, LEASE_HOLDER };
@@ -107,7 +107,7 @@ const struct list lists[LIST_COUNT] = {
                       .orders = ORDERS({"name", NULL, false}, {"id", "id", false},
                                        {"lag", "lag", true}, {"contact", "contact_ms", true}),
                       .table = {.cut_to = {[MEMBER_NAME] = 20},
-                                .spare = {MEMBER_ADDRESS, MEMBER_VERSION, MEMBER_CONTACT,
+                                .droppable = {MEMBER_ADDRESS, MEMBER_VERSION, MEMBER_CONTACT,
                                           MEMBER_DISK, MEMBER_LAG}},
                       .fill = fill_members},
     [LIST_LOCKS] = {.title = "Locks",
@@ -129,14 +129,14 @@ const struct list lists[LIST_COUNT] = {
                      .table = {.right = {[LEASE_TTL] = true, [LEASE_KEYS] = true},
                                .cut_to = {[LEASE_LOCK] = 18, [LEASE_HOLDER] = 18},
                                .keeps_ends = true,
-                               .spare = {LEASE_HOLDER}},
+                               .droppable = {LEASE_HOLDER}},
                      .fill = fill_leases},
     [LIST_HISTORY] = {.title = "History",
                       .field = "history",
                       .orders = ORDERS({"time", NULL, true}),
                       .table = {.right = {[CHANGE_TERM] = true, [CHANGE_GAP] = true},
                                 .cut_to = {[CHANGE_LEADER] = 22, [CHANGE_REASON] = 45},
-                                .spare = {CHANGE_GAP, CHANGE_TERM}},
+                                .droppable = {CHANGE_GAP, CHANGE_TERM}},
                       .fill = fill_changes},
 };
 
@@ -152,7 +152,7 @@ static json_t *locks_by_name(const json_t *overview, bool is_short)
     json_t *rows = locks_rows(overview);
 
     if (is_short) {
-        locks_yield_to_held(rows);
+        locks_demote_abandoned(rows);
     }
     json_t *by_name = list_sorted(rows, list_order(&lists[LIST_LOCKS], LIST_LOCKS_BY_NAME), false);
     json_decref(rows);
@@ -177,7 +177,7 @@ bool list_put_count(const struct list *l, const json_t *overview, struct buf *ou
 {
     size_t rows = json_array_size(list_rows(l, overview));
     uint64_t count = l->count_field ? answer_number(overview, l->count_field, rows) : rows;
-    bool partial = l->partial_field && answer_says(overview, l->partial_field);
+    bool partial = l->partial_field && answer_is_true(overview, l->partial_field);
 
     if (l == &lists[LIST_LOCKS]) {
         rows += json_array_size(json_object_get(overview, "free_locks"));

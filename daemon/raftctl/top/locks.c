@@ -10,7 +10,7 @@
 #include "client/service_text.h"
 #include "raftctl/top/cells.h"
 
-static bool has(const json_t *row, const char *flag)
+static bool has_flag(const json_t *row, const char *flag)
 {
     const json_t *value = json_object_get(row, flag);
 
@@ -60,7 +60,7 @@ static bool is_in(const json_t *row, int state)
     const json_t *record = json_object_get(row, "record");
 
     if (states[state].flag) {
-        return has(row, states[state].flag);
+        return has_flag(row, states[state].flag);
     }
     return is_held(row) && (state == FAILED ? service_has_failed(record)
                                             : answer_is(record, "state", "unconfirmed"));
@@ -107,7 +107,7 @@ json_t *locks_rows(const json_t *answer)
     return all;
 }
 
-void locks_yield_to_held(json_t *rows)
+void locks_demote_abandoned(json_t *rows)
 {
     json_t *newest = NULL;
 
@@ -138,7 +138,7 @@ static uint64_t count_flagged(const json_t *rows, const char *flag)
     uint64_t count = 0;
 
     ANSWER_FOREACH (row, rows) {
-        count += has(row, flag);
+        count += has_flag(row, flag);
     }
     return count;
 }
@@ -154,7 +154,7 @@ static void put_trouble(const json_t *rows, const char *flag, uint64_t count,
 
     for (size_t i = 0; i < json_array_size(rows) && named < count; i++) {
         size_t before = out->size;
-        if (!has(json_array_get(rows, i), flag)) {
+        if (!has_flag(json_array_get(rows, i), flag)) {
             continue;
         }
         buf_put_str(out, named ? ", " : "");
@@ -202,7 +202,7 @@ static void put_member(const json_t *answer, const json_t *id, struct buf *out)
 {
     const struct answer_name m = answer_name_in(answer, (uint64_t)json_integer_value(id), NULL);
 
-    terminal_safe(out, !json_is_integer(id) ? "?" : m.text ? m.text : "");
+    terminal_put_safe(out, !json_is_integer(id) ? "?" : m.text ? m.text : "");
     if (json_is_integer(id) && (!m.text || m.has_namesake)) {
         buf_printf(out, "%s%lld", m.text ? "#" : "", (long long)json_integer_value(id));
     }
@@ -246,7 +246,7 @@ void lock_put_pause_line(const json_t *answer, const json_t *row, const char *la
 {
     struct buf name = BUF_INIT;
 
-    if (has(row, "paused")) {
+    if (has_flag(row, "paused")) {
         cell_put_name(row, &name);
         buf_put_str(out, label);
         holder_put_pause(row, cursor_over(name.data, name.size), answer_number(answer, "now_ms", 0),
@@ -270,7 +270,7 @@ static void put_labels(const json_t *answer, const json_t *record, const char *p
 
 static void put_hosts(const json_t *answer, const json_t *row, const char *label, struct buf *out)
 {
-    const int state = has(row, "stuck") ? STUCK : state_from(row, STOPPING);
+    const int state = has_flag(row, "stuck") ? STUCK : state_from(row, STOPPING);
     const json_t *record = json_object_get(row, "record");
 
     if (service_has_failed(record) && json_is_object(json_object_get(record, "cause"))) {
@@ -387,7 +387,7 @@ static void since_cell(struct table *t, const json_t *answer, const json_t *row)
     if (blank) {
         *blank = now_ms ? '\0' : 'T';
     }
-    table_cell(t, "%s%s", has(row, "since_bound") ? "<" : "", since_ms ? since.text : "-");
+    table_cell(t, "%s%s", has_flag(row, "since_bound") ? "<" : "", since_ms ? since.text : "-");
 }
 
 enum column { NAME, STATE, MEMBER, HOLDER, SINCE, WAITING, NEXT, FENCE, TTL, LEASE, OUT, UNITS };
@@ -466,8 +466,8 @@ void locks_fill(const json_t *answer, const json_t *rows, struct table *t)
         order[count++] = UNITS;
     }
     for (size_t i = 0; i < sizeof spare / sizeof *spare; i++) {
-        t->spare[spared] = place_of(spare[i], order, count);
-        spared += t->spare[spared] != 0;
+        t->droppable[spared] = place_of(spare[i], order, count);
+        spared += t->droppable[spared] != 0;
     }
     fill(answer, rows, order, count, t);
 }
@@ -487,7 +487,7 @@ static void put_states(const json_t *row, struct buf *out)
     const char *label = "state";
 
     for (int state = 0; state < HELD; state++) {
-        if (is_in(row, state) && (state != STARTING || !has(row, "down"))) {
+        if (is_in(row, state) && (state != STARTING || !has_flag(row, "down"))) {
             buf_printf(out, "%-10s%s: %s\n", label, states[state].word, states[state].meaning);
             label = "";
         }
@@ -525,7 +525,7 @@ static void put_units(const json_t *row, struct buf *out)
         terminal_printf(out, "%s%s", before, json_is_string(unit) ? json_string_value(unit) : "?");
         before = " ";
     }
-    buf_put_str(out, has(row, "units") ? "\n" : "");
+    buf_put_str(out, has_flag(row, "units") ? "\n" : "");
 }
 
 void lock_put_details(const json_t *answer, const json_t *row, struct buf *out)
@@ -535,7 +535,7 @@ void lock_put_details(const json_t *answer, const json_t *row, struct buf *out)
 
     put_states(row, out);
     lock_put_pause_line(answer, row, "          ", out);
-    if (has(row, "flapping")) {
+    if (has_flag(row, "flapping")) {
         buf_printf(out, "recent    holders %" PRIu64 ", failures %" PRIu64 " in 10 minutes\n",
                    answer_number(row, "recent_holders", 0),
                    answer_number(row, "recent_failures", 0));
@@ -543,7 +543,7 @@ void lock_put_details(const json_t *answer, const json_t *row, struct buf *out)
     if (since_ms) {
         buf_printf(out, "since     %s, %s ago%s\n", human_time_text(since_ms, now_ms).text,
                    human_duration_text(now_ms > since_ms ? now_ms - since_ms : 0).text,
-                   has(row, "since_bound") ? ", or earlier" : "");
+                   has_flag(row, "since_bound") ? ", or earlier" : "");
     }
     if (is_held(row)) {
         put_holder(answer, row, out);
@@ -576,11 +576,11 @@ void lock_fill_history(const json_t *answer, const json_t *changes, struct table
                        .right = {[CHANGE_FENCE] = true, [CHANGE_GAP] = true},
                        .cut_to = {[CHANGE_MEMBER] = 10, [CHANGE_HOLDER] = 14, [CHANGE_REASON] = 38},
                        .keeps_ends = true,
-                       .spare = {CHANGE_FENCE, CHANGE_HOLDER, CHANGE_GAP}};
+                       .droppable = {CHANGE_FENCE, CHANGE_HOLDER, CHANGE_GAP}};
     table_heads(t, heads);
     ANSWER_FOREACH (change, changes) {
         table_cell(t, "%s", human_time_text(answer_number(change, "at_ms", 0), now_ms).text);
-        if (has(change, "held")) {
+        if (has_flag(change, "held")) {
             struct buf member = BUF_INIT;
             put_member(answer, json_object_get(change, "member"), &member);
             cell_take(t, &member);
@@ -591,7 +591,7 @@ void lock_fill_history(const json_t *answer, const json_t *changes, struct table
         answer_number_cell(t, change, "fence");
         gap_cell(t, change);
         struct buf reason = BUF_INIT;
-        terminal_safe(&reason, answer_or_dash(change, "reason"));
+        terminal_put_safe(&reason, answer_or_dash(change, "reason"));
         service_put_output(json_object_get(change, "failure"), ", ", &reason);
         cell_take(t, &reason);
     }

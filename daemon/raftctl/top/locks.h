@@ -15,7 +15,7 @@ json_t *locks_rows(const json_t *answer);
 
 /* Changes the "state" in an array from locks_rows(), so that all abandoned locks but the newest
  * sort after the held locks. */
-void locks_yield_to_held(json_t *rows);
+void locks_demote_abandoned(json_t *rows);
 
 /* Returns the number of locks that are not simply free, as those of finished jobs are. */
 uint32_t locks_count_in_use(const json_t *rows);

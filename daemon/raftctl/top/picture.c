@@ -29,7 +29,7 @@ static void break_words(const char *text, size_t indent, size_t columns, struct 
 {
     for (size_t used = 0; *text;) {
         const char *begin = text;
-        size_t width = (size_t)wcwidth(terminal_take(&text));
+        size_t width = (size_t)wcwidth(terminal_next_char(&text));
         if (*begin != '\n' && columns && used > indent && used + width > columns) {
             buf_put_u8(out, '\n');
             terminal_fill(out, ' ', indent);

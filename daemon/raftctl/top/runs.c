@@ -67,7 +67,7 @@ static void render(const struct command_result *r, struct buf *out)
         put_row(&t, runs ? json_array_get(runs, i) : r->answer);
     }
     table_end(&t, out);
-    if (answer_says(r->answer, "more")) {
+    if (answer_is_true(r->answer, "more")) {
         ctl_note(r->ctl, "there are more jobs than one answer holds: ask for the others by NAME");
     }
 }

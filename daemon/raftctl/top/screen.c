@@ -146,7 +146,7 @@ static void show_line(int row, const struct picture_line *line)
     (void)move(row, 0);
     (void)clrtoeol();
     for (const char *text = line->text; *text;) {
-        wchar_t c = terminal_take(&text);
+        wchar_t c = terminal_next_char(&text);
         (void)addnwstr(&c, 1);
     }
     bkgdset(' ');

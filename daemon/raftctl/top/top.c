@@ -20,7 +20,7 @@
 
 /* Requests one overview from raftd. Returns it, and the caller frees it, or returns NULL with the
  * error. */
-static json_t *ask(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static json_t *request_overview(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct admin_request req = {.command = "overview", .timeout_ms = command_timeout(ctl, inv)};
 
@@ -35,12 +35,12 @@ static int print_once(struct ctl *ctl, const struct invocation *inv, struct ctl_
 {
     struct scene scene = {0};
     struct buf out = BUF_INIT;
-    json_t *overview = ask(ctl, inv, e);
+    json_t *overview = request_overview(ctl, inv, e);
 
     if (status_is_starting_up(json_object_get(overview, "status"))) {
         json_decref(overview);
         (void)await_raftd_startup(ctl, command_timeout(ctl, inv));
-        overview = ask(ctl, inv, e);
+        overview = request_overview(ctl, inv, e);
     }
     if (!overview || ctl->json) {
         return overview ? ctl_print_json(overview, e) : e->code;
@@ -48,7 +48,7 @@ static int print_once(struct ctl *ctl, const struct invocation *inv, struct ctl_
     rates_take(&scene.rates, overview);
     json_decref(overview);
     (void)poll(NULL, 0, FEED_EVERY_MS);
-    overview = ask(ctl, inv, e);
+    overview = request_overview(ctl, inv, e);
     if (!overview) {
         return e->code;
     }
@@ -222,7 +222,7 @@ static void render_lock_history(const struct command_result *r, const json_t *ch
             "this node remembers no holder of the lock '%s': check the name with raftctl locks",
             buf_str(&name));
     }
-    if (answer_says(r->answer, "changes_cut")) {
+    if (answer_is_true(r->answer, "changes_cut")) {
         ctl_note(r->ctl, "this node no longer has the older changes");
     }
     lock_put_pause_line(r->answer, r->answer, "the lock is ", &pause);

@@ -56,7 +56,7 @@ static void run_answer(struct server *s, struct command_slot *slot, const struct
 
 /* Returns true if a backup should continue although its linearizable read has failed. That is so if
  * the files are lost or damaged, because the memory may then have the last copy of the data. */
-static bool is_rescue(const struct server *s)
+static bool backs_up_from_memory(const struct server *s)
 {
     return server_files_status(s) && state_index(node_state(s->node)) > 0;
 }
@@ -70,7 +70,7 @@ static void answer_one(struct server *s, const struct node_answer *a)
     if (!slot) {
         return; /* cancelled while the answer was on its way */
     }
-    if (a->code && !slot->is_view && !(slot->backup && is_rescue(s))) {
+    if (a->code && !slot->is_view && !(slot->backup && backs_up_from_memory(s))) {
         char why[NODE_REASON_SIZE];
         refusal_explain(a, why, sizeof why);
         commands_refuse(s, slot, a->code, a->leader, why,
@@ -83,7 +83,7 @@ static void answer_one(struct server *s, const struct node_answer *a)
 void commands_answer(struct server *s, struct node_answer *answers, uint32_t answers_count)
 {
     for (uint32_t i = 0; i < answers_count; i++) {
-        if (calls_own(answers[i].token)) {
+        if (calls_owns_token(answers[i].token)) {
             commands_audit_call(s, &answers[i]);
             calls_answer(&s->calls, &answers[i]);
         } else {
@@ -142,9 +142,9 @@ void commands_free(struct server *s)
     holders_done(&s->holders);
     buf_done(&s->watch_seen);
     buf_done(&s->json);
-    buf_done(&s->shown.status[0]);
-    buf_done(&s->shown.status[1]);
-    buf_done(&s->shown.members);
-    buf_done(&s->shown.overview);
-    buf_done(&s->shown.history);
+    buf_done(&s->rendered.status[0]);
+    buf_done(&s->rendered.status[1]);
+    buf_done(&s->rendered.members);
+    buf_done(&s->rendered.overview);
+    buf_done(&s->rendered.history);
 }

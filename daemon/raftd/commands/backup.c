@@ -102,7 +102,7 @@ static mono_ms overdue_at(const struct backup_stream *b)
     if (!b->snapshot) {
         return b->until;
     }
-    return mono_earlier(b->moved + STALLED_MS, b->began + READ_MS);
+    return mono_earlier(b->progressed_at + STALLED_MS, b->began + READ_MS);
 }
 
 mono_ms commands_backups_due(const struct server *s)
@@ -187,9 +187,9 @@ static void open_rows(struct server *s, struct command_slot *slot)
     b->snapshot = server_files_status(s) ? server_snapshot_of_memory(s, &b->mark)
                                           : server_snapshot_open(s, &b->mark);
     if (b->snapshot) {
-        b->began = b->moved = s->now;
+        b->began = b->progressed_at = s->now;
         send_beginning(s, slot);
-    } else if (!server_snapshots_wait(s)) { /* otherwise the end of that wait brings a turn */
+    } else if (!server_snapshots_are_blocked(s)) { /* otherwise the end of that wait brings a turn */
         commands_reply_error(s, slot, -RD_ENOT_READY, unreadable);
     }
 }
@@ -202,7 +202,7 @@ static void finish(struct server *s, struct command_slot *slot)
     stream_put_tail(&s->json, b->sent);
     piece_end(s, slot);
     s->json.size = 0;
-    report_backup(&s->json, b->mark.at.index, b->mark.revision, b->sent, b->is_unconfirmed);
+    report_put_backup(&s->json, b->mark.at.index, b->mark.revision, b->sent, b->is_unconfirmed);
     commands_reply(s, slot, &s->json);
 }
 
@@ -222,14 +222,14 @@ static void send_rows(struct server *s, struct command_slot *slot)
                                       : unreadable);
         return;
     }
-    b->moved = s->now;
+    b->progressed_at = s->now;
     if (s->json.size > 1) {
         piece_end(s, slot);
     }
     b->all_read = more == 0;
 }
 
-static void go_on(struct server *s, struct command_slot *slot)
+static void advance_backup(struct server *s, struct command_slot *slot)
 {
     const struct backup_stream *b = slot->backup;
     const bool is_on_disk = node_checkpointed_to(s->node) >= b->wanted;
@@ -241,7 +241,7 @@ static void go_on(struct server *s, struct command_slot *slot)
             send_rows(s, slot);
         }
     } else if (!b->snapshot && node_has_keys(s->node) &&
-               (server_files_status(s) || (is_on_disk && !server_snapshots_wait(s)))) {
+               (server_files_status(s) || (is_on_disk && !server_snapshots_are_blocked(s)))) {
         open_rows(s, slot); /* even after the deadline, because there is nothing left to wait for */
     } else if (!b->snapshot && !is_on_disk && b->checkpoint_failures != s->checkpoint_failures) {
         commands_reply_error(
@@ -258,6 +258,6 @@ void commands_backups_turn(struct server *s)
     uint32_t at = 0;
 
     for (struct command_slot *slot = next_backup(s, &at); slot; slot = next_backup(s, &at)) {
-        go_on(s, slot);
+        advance_backup(s, slot);
     }
 }

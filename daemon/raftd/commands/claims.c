@@ -12,7 +12,7 @@
 static bool is_outranked(const struct server *s, struct admin_call *call)
 {
     return node_is_outranked(s->node, admin_call_application(call),
-                             admin_call_may(call, ADMIN_CHANGE));
+                             admin_call_has_permission(call, ADMIN_CHANGE));
 }
 
 /* Records that this client is being given the claim to lead in `p`, if there is one. An exec
@@ -45,7 +45,7 @@ static void answer_leader(struct server *s, struct command_slot *slot)
                              p->reason[0] ? p->reason : "no leader is known");
         return;
     }
-    report_leader(&s->json, p, &leader);
+    report_put_leader(&s->json, p, &leader);
     commands_reply(s, slot, &s->json);
 }
 
@@ -59,7 +59,7 @@ static void answer_is_leader(struct server *s, struct command_slot *slot)
         now.lease_remaining_ms = 0;
     }
     record_claim(s, slot->call, &now);
-    report_is_leader(&s->json, &now);
+    report_put_is_leader(&s->json, &now);
     commands_reply(s, slot, &s->json);
 }
 
@@ -122,7 +122,7 @@ static void answer_hold(struct server *s, struct command_slot *slot)
     } else if (withhold_from_duplicate(s, slot->call, &now)) {
         hold.is_duplicate = true;
     } else if ((stop.is_asked || now.state == NODE_HANDING_OVER) && now.is_leader &&
-               !commands_holds(s, admin_call_client(slot->call))) {
+               !commands_client_has_claim(s, admin_call_client(slot->call))) {
         withhold_claim(&now, "its leadership is about to end");
     } else if (stop.is_asked && now.is_leader) {
         hold.is_stopping = true;
@@ -132,14 +132,14 @@ static void answer_hold(struct server *s, struct command_slot *slot)
     admin_call_application(slot->call)->has_claim = now.is_leader;
     admin_call_application(slot->call)->had_claim |= now.is_leader;
     hold.counts = node_application_counts(s->node, admin_call_application(slot->call));
-    report_hold(&s->json, &now, &hold);
+    report_put_hold(&s->json, &now, &hold);
     commands_reply(s, slot, &s->json);
 }
 
 /* Makes the client an instance of its application. */
 static int begin_instance(struct server *s, struct admin_call *call, const struct named_exec *exec)
 {
-    const bool is_privileged = admin_call_may(call, ADMIN_CHANGE);
+    const bool is_privileged = admin_call_has_permission(call, ADMIN_CHANGE);
     struct application app = {.is_exec = true,
                               .rank = exec->is_timed  ? APPLICATION_TIMED
                                       : is_privileged ? APPLICATION_TRUSTED
@@ -212,7 +212,7 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
  * reason, the program counts as finished, which does not move the leadership. */
 static enum application_end end_of(uint32_t reason)
 {
-    const enum lock_end end = lock_end_given(reason);
+    const enum lock_end end = lock_end_from_client(reason);
 
     return end == LOCK_END_RELEASED                            ? APPLICATION_FINISHED
            : end == LOCK_END_STOPPED || end == LOCK_END_KILLED ? APPLICATION_STOPPED
@@ -223,7 +223,7 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
 {
     struct server *s = server;
 
-    if (r->reason == LOCK_END_KILLED && commands_holds(s, admin_call_client(call))) {
+    if (r->reason == LOCK_END_KILLED && commands_client_has_claim(s, admin_call_client(call))) {
         node_record_kill(s->node);
         log_notice("raftd", "a program did not stop in time, and was killed",
                    LOG_I64("raftctl_pid", admin_call_credentials(call)->pid),
@@ -245,7 +245,7 @@ static void run_release(void *server, struct admin_call *call, struct admin_requ
 void commands_client_gone(void *server, uint64_t client, struct application *app)
 {
     struct server *s = server;
-    const bool was_killed = commands_holds(s, client);
+    const bool was_killed = commands_client_has_claim(s, client);
 
     if (was_killed || app->had_claim) {
         node_application_explain_end(s->node, app,
@@ -265,7 +265,7 @@ static void check_holder(void *server, struct application *app)
     }
 }
 
-bool commands_holds(void *server, uint64_t client)
+bool commands_client_has_claim(void *server, uint64_t client)
 {
     const struct server *s = server;
 
@@ -299,7 +299,7 @@ static void put_watch(struct server *s, const struct node_public *p)
     const struct report_leader leader = show_leader(s, p);
 
     commands_text_reset(&s->json);
-    report_watch(&s->json, p, &leader);
+    report_put_watch(&s->json, p, &leader);
 }
 
 /* Returns true if what watchers see has changed since the last call, apart from values that always
@@ -308,7 +308,7 @@ static bool watch_differs(struct server *s)
 {
     struct node_public steady = s->view;
 
-    show_steady(&steady);
+    show_clear_volatile_fields(&steady);
     if (steady.state != NODE_FORMING && steady.state != NODE_JOINING) {
         steady.reason[0] = 0; /* the reason has a growing number of milliseconds */
     }
@@ -324,19 +324,19 @@ static bool watch_differs(struct server *s)
 
 /* Sends the current leadership status to one watcher. An exec that would get no claim from `hold`
  * during a handover gets none from its stream either. */
-static void send_view(struct server *s, const struct command_slot *slot)
+static void send_watch_line(struct server *s, const struct command_slot *slot)
 {
     struct node_public view = s->view;
     const bool is_duplicate = withhold_from_duplicate(s, slot->call, &view);
     const bool is_withheld = view.state == NODE_HANDING_OVER && view.is_leader &&
                              admin_call_application(slot->call)->is_exec &&
-                             !commands_holds(s, admin_call_client(slot->call));
+                             !commands_client_has_claim(s, admin_call_client(slot->call));
 
     if (is_duplicate) {
         const struct report_leader leader = show_leader(s, &view);
 
         commands_text_reset(&s->json);
-        report_watch_of_duplicate(&s->json, &view, &leader);
+        report_put_duplicate_watch(&s->json, &view, &leader);
     } else if (is_withheld) {
         withhold_claim(&view, s->view.reason);
         put_watch(s, &view);
@@ -353,7 +353,7 @@ static void answer_watch(struct server *s, struct command_slot *slot)
 {
     (void)watch_differs(s);
     put_watch(s, &s->view);
-    send_view(s, slot);
+    send_watch_line(s, slot);
     slot->is_watching = true;
     s->watches++;
 }
@@ -370,7 +370,7 @@ void commands_watchers_run(struct server *s)
     put_watch(s, &s->view);
     for (uint32_t i = 0; i < s->slots_count; i++) {
         if (s->slots[i].is_watching) {
-            send_view(s, &s->slots[i]);
+            send_watch_line(s, &s->slots[i]);
         }
     }
 }
@@ -387,7 +387,7 @@ static void admit_duplicate(struct server *s, const struct command_slot *slot)
         (void)begin_instance(s, slot->call, exec); /* if it fails, the next `hold` says why */
         node_public_get(s->node, s->now, &s->view);
         put_watch(s, &s->view);
-        send_view(s, slot);
+        send_watch_line(s, slot);
     }
 }
 

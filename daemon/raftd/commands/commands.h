@@ -12,7 +12,7 @@ struct backup_stream {        /* a backup that a client receives */
     raft_index wanted; /* the rows on disk have to be as of this entry; 0: not known yet */
     void *snapshot;    /* the reader of the rows; NULL until it is opened */
     struct state_position mark;
-    mono_ms began, moved;
+    mono_ms began, progressed_at;
     uint32_t checkpoint_failures; /* the server's count when `wanted` was set */
     uint64_t sent;                /* bytes of the stream */
     bool all_read;
@@ -53,7 +53,7 @@ struct command_slot {                   /* an open request that is not a call of
     struct monitor_call *web; /* the client's request, if it came over HTTP */
     struct slot_change change;
     uint64_t audit_id; /* the id of this request's audit record; 0 if it has none */
-    mono_ms ordered_at;
+    mono_ms began_at;
     struct link *probe;                    /* for `identify`; owned */
     const struct node_answer *node_answer; /* valid while `answer` runs, if the node was asked */
     struct backup_stream *backup;                 /* for `backup`; owned */
@@ -107,7 +107,7 @@ void commands_watchers_run(struct server *s);
 /* Periodically checks for holders that hang, and admits execs whose name has become free. */
 void commands_holders_turn(struct server *s);
 /* Returns true if the client has a valid claim that it has not released. */
-bool commands_holds(void *server, uint64_t client);
+bool commands_client_has_claim(void *server, uint64_t client);
 /* Ends the application of a client that has disconnected. */
 void commands_client_gone(void *server, uint64_t client, struct application *app);
 
@@ -118,7 +118,7 @@ void commands_lock_states_turn(struct server *s);
 mono_ms commands_lock_states_due(const struct server *s);
 
 /* status.c: discards the rendered answers in s->shown, because the node has changed. */
-void commands_status_forget(struct server *s);
+void commands_status_invalidate(struct server *s);
 void commands_web_status(void *server, struct monitor_call *call);
 void commands_web_members(void *server, struct monitor_call *call);
 /* Asks the node for the leader's report for the first `count` requests in s->views, and removes

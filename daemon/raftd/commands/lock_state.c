@@ -102,7 +102,7 @@ static void begin(void *server, struct admin_call *call, struct admin_request *r
 {
     struct server *s = server;
 
-    if (!s->config->http_show_locks && !admin_call_may(call, ADMIN_CHANGE)) {
+    if (!s->config->http_show_locks && !admin_call_has_permission(call, ADMIN_CHANGE)) {
         admin_answer(call, -RD_EPERMISSION, 0,
                      "[http] show_locks is off, so a lock is shown only to root, raftd's own user "
                      "and the members of [admin] group",

@@ -23,7 +23,7 @@ static void answer_bootstrap(struct server *s, struct command_slot *slot)
 {
     const struct uuid cluster = calls_cluster(&s->calls);
 
-    report_bootstrap(&s->json, &cluster);
+    report_put_bootstrap(&s->json, &cluster);
     commands_reply(s, slot, &s->json);
 }
 
@@ -60,9 +60,9 @@ static void warn_of_successor(const struct server *s, const struct slot_change *
 
     show_warn_of_successor(s, leader, c->host, out);
     for (const struct raft_member *o = m->members; o < m->members + m->members_count; o++) {
-        const bool is_outward = mesh_lacks(&c->links, MESH_LASTING, leader, o->id);
+        const bool is_outward = mesh_lacks_link(&c->links, MESH_LASTING, leader, o->id);
 
-        if (is_outward || mesh_lacks(&c->links, MESH_LASTING, o->id, leader)) {
+        if (is_outward || mesh_lacks_link(&c->links, MESH_LASTING, o->id, leader)) {
             const struct human_label leads = node_label(s->node, leader),
                                      other = node_label(s->node, o->id);
 
@@ -94,7 +94,7 @@ static void put_result(struct server *s, const struct slot_change *c,
     }
     warn_of_successor(s, c, successor_of(s, c, done), &warning);
     words.warning = buf_str(&warning);
-    report_change(&s->json, &c->asked, done, &words);
+    report_put_change(&s->json, &c->asked, done, &words);
     buf_done(&warning);
 }
 
@@ -102,8 +102,8 @@ static void answer_change(struct server *s, struct command_slot *slot)
 {
     const struct node_answer *answer = slot->node_answer;
 
-    if (answer->more) {
-        report_progress(&s->json, &slot->change.asked, answer->change, "");
+    if (answer->is_progress) {
+        report_put_progress(&s->json, &slot->change.asked, answer->change, "");
         (void)admin_answer_more(slot->call, s->json.data, s->json.size);
         return;
     }
@@ -123,7 +123,7 @@ static void warn_of_target(struct server *s, struct admin_call *call, const stru
     }
     if (warning.size) {
         commands_text_reset(&s->json);
-        report_progress(&s->json, &c->asked,
+        report_put_progress(&s->json, &c->asked,
                         &(struct peer_change_reply){.step = PEER_CHANGE_HANDING_OVER},
                         buf_str(&warning));
         (void)admin_answer_more(call, s->json.data, s->json.size);
@@ -141,7 +141,7 @@ static struct mesh missing_links(const struct server *s)
     return links.mesh;
 }
 
-static void ask(struct server *s, struct admin_call *call, const struct admin_request *r,
+static void start_change(struct server *s, struct admin_call *call, const struct admin_request *r,
                 const struct peer_change *change)
 {
     uint64_t token = open_change(s, answer_change, call);
@@ -165,7 +165,7 @@ static void ask(struct server *s, struct admin_call *call, const struct admin_re
 
 /* Starts a change after resolving a member's name. `id` points to a field of `change`; if that is
  * 0, the request has the name of the member. */
-static void ask_named(struct server *s, struct admin_call *call, const struct admin_request *r,
+static void start_named_change(struct server *s, struct admin_call *call, const struct admin_request *r,
                       struct peer_change *change, raft_id *id)
 {
     char why[NODE_MESSAGE_SIZE];
@@ -176,7 +176,7 @@ static void ask_named(struct server *s, struct admin_call *call, const struct ad
     } else if (change->id == change->replaces) {
         admin_answer(call, -RD_EINVALID, 0, request_replaces_itself, NULL, 0);
     } else {
-        ask(s, call, r, change);
+        start_change(s, call, r, change);
     }
 }
 
@@ -195,10 +195,10 @@ static void run_change(void *server, struct admin_call *call, struct admin_reque
         memcpy(change.name, r->text, strnlen(r->text, sizeof change.name - 1));
     }
     if (form->uses & REQUEST_MEMBER) {
-        ask_named(server, call, r, &change,
+        start_named_change(server, call, r, &change,
                   form->uses & REQUEST_REPLACES ? &change.replaces : &change.id);
     } else {
-        ask(server, call, r, &change); /* a step-down: the leader chooses the best voter */
+        start_change(server, call, r, &change); /* a step-down: the leader chooses the best voter */
     }
 }
 

@@ -132,7 +132,7 @@ void commands_audit_begin(struct server *s, struct command_slot *slot, const str
         return; /* the request is a step of a recorded command */
     }
     slot->audit_id = o.id;
-    slot->ordered_at = s->now;
+    slot->began_at = s->now;
     add_record(s, &o);
 }
 
@@ -141,7 +141,7 @@ void commands_audit_end(struct server *s, const struct command_slot *slot, int c
     struct audit_record o = {.id = slot->audit_id};
 
     if (slot->audit_id && audit_log_find(&s->audit_records, o.id)) {
-        set_end(&o, s->now - slot->ordered_at, code ? err_exit_ctl(code) : 0, code);
+        set_end(&o, s->now - slot->began_at, code ? err_exit_ctl(code) : 0, code);
         add_record(s, &o);
     }
 }
@@ -152,7 +152,7 @@ void commands_audit_call(struct server *s, const struct node_answer *a)
 {
     const struct call *call = calls_find(&s->calls, a->token);
 
-    if (call->ask == ASK_TRANSFER && !a->more) {
+    if (call->ask == ASK_TRANSFER && !a->is_progress) {
         struct audit_record o = make_record(s, NULL, "move-leader", call->successor);
 
         (void)snprintf(o.user, sizeof o.user, "%.50s at [api]",
@@ -205,7 +205,7 @@ static void run_audit_request(void *server, struct admin_call *call, struct admi
     if (strcmp(r->command, "end-order") == 0) {
         set_end(&o, elapsed_ms, (int)r->run.status, -(int)r->reason);
     }
-    if (admin_call_may(call, ADMIN_CHANGE)) {
+    if (admin_call_has_permission(call, ADMIN_CHANGE)) {
         add_record(server, &o);
     }
     admin_answer(call, 0, 0, NULL, "{}", 2);

@@ -29,7 +29,7 @@ uint64_t commands_slot_open(struct server *s, commands_answer_fn *answer, struct
     s->slots_free = slot->next_free;
     *slot = (struct command_slot){.answer = answer, .generation = generation, .call = call};
     if (call) {
-        admin_call_set(call, token_of(s, slot));
+        admin_call_set_token(call, token_of(s, slot));
     }
     return token_of(s, slot);
 }
@@ -58,10 +58,10 @@ void commands_slot_close(struct server *s, struct command_slot *slot)
 void commands_cancel(void *server, struct admin_call *call)
 {
     struct server *s = server;
-    struct command_slot *slot = commands_slot_find(s, admin_call_get(call));
+    struct command_slot *slot = commands_slot_find(s, admin_call_token(call));
 
     if (slot) {
-        node_cancel(s->node, admin_call_get(call));
+        node_cancel(s->node, admin_call_token(call));
         commands_slot_close(s, slot);
     }
 }

@@ -9,15 +9,15 @@ enum { PROGRESS_MS = 500 }; /* the longest wait for the leader's report */
 
 static void answer_status(struct server *s, struct command_slot *slot)
 {
-    struct server_rendered *shown = &s->shown;
-    const bool is_privileged = slot->call && admin_call_may(slot->call, ADMIN_CHANGE);
+    struct server_rendered *shown = &s->rendered;
+    const bool is_privileged = slot->call && admin_call_has_permission(slot->call, ADMIN_CHANGE);
     struct buf *json = &shown->status[is_privileged];
 
     if (json->size == 0) {
         struct report_status status;
         show_status(s, is_privileged || s->config->http_show_locks, &status);
         status.is_privileged = is_privileged;
-        report_status(json, &status);
+        report_put_status(json, &status);
         shown->public = status.public;
     }
     show_record_claim(s, &shown->public); /* each client that gets the status gets its claim */
@@ -26,30 +26,30 @@ static void answer_status(struct server *s, struct command_slot *slot)
 
 static void answer_members(struct server *s, struct command_slot *slot)
 {
-    struct server_rendered *shown = &s->shown;
+    struct server_rendered *shown = &s->rendered;
 
     if (shown->members.size == 0) {
         struct report_members members;
         show_members(s, &members);
-        report_members(&shown->members, &members);
+        report_put_members(&shown->members, &members);
     }
     commands_reply(s, slot, &shown->members);
 }
 
-void commands_status_forget(struct server *s)
+void commands_status_invalidate(struct server *s)
 {
-    commands_text_reset(&s->shown.status[0]);
-    commands_text_reset(&s->shown.status[1]);
-    commands_text_reset(&s->shown.members);
-    commands_text_reset(&s->shown.overview);
-    commands_text_reset(&s->shown.history);
+    commands_text_reset(&s->rendered.status[0]);
+    commands_text_reset(&s->rendered.status[1]);
+    commands_text_reset(&s->rendered.members);
+    commands_text_reset(&s->rendered.overview);
+    commands_text_reset(&s->rendered.history);
 }
 
 /* ---- Admin socket ---- */
 
 /* Starts `status` or `members` by asking for the leader's report. `status` first waits until the
  * configuration file has been read. */
-static void ask(void *server, struct admin_call *call, struct admin_request *r)
+static void start_view(void *server, struct admin_call *call, struct admin_request *r)
 {
     struct server *s = server;
     uint64_t token = commands_slot_open(s, ANSWER_OF(call), call);
@@ -65,8 +65,8 @@ static void ask(void *server, struct admin_call *call, struct admin_request *r)
 }
 
 const struct admin_command commands_status_table[] = {
-    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, ask, ANSWERED_BY(answer_status)},
-    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, ask, ANSWERED_BY(answer_members)},
+    {"status", ADMIN_ASK, ADMIN_ONCE, NULL, start_view, ANSWERED_BY(answer_status)},
+    {"members", ADMIN_ASK, ADMIN_ONCE, NULL, start_view, ANSWERED_BY(answer_members)},
     {0},
 };
 
@@ -74,7 +74,7 @@ const struct admin_command commands_status_table[] = {
 
 /* Starts `status` or `members` for an HTTP client. The request is queued for the next turn, because
  * the node's part of this turn is over. */
-static void ask_from_web(struct server *s, struct monitor_call *call, commands_answer_fn *answer)
+static void start_web_view(struct server *s, struct monitor_call *call, commands_answer_fn *answer)
 {
     uint64_t token = commands_slot_open(s, answer, NULL);
     struct command_slot *slot = commands_slot_find(s, token);
@@ -84,7 +84,7 @@ static void ask_from_web(struct server *s, struct monitor_call *call, commands_a
     slot->wait_ms = PROGRESS_MS;
     if (s->draining) { /* do not wait for the leader while stopping */
         answer(s, slot);
-        commands_status_forget(s);
+        commands_status_invalidate(s);
         return;
     }
     commands_queue(&s->views, token);
@@ -107,12 +107,12 @@ void commands_views_ask(struct server *s, uint32_t count)
 
 void commands_web_status(void *server, struct monitor_call *call)
 {
-    ask_from_web(server, call, answer_status);
+    start_web_view(server, call, answer_status);
 }
 
 void commands_web_members(void *server, struct monitor_call *call)
 {
-    ask_from_web(server, call, answer_members);
+    start_web_view(server, call, answer_members);
 }
 
 /* ---- `overview`, `locks` and `history` ---- */
@@ -128,21 +128,21 @@ static void answer_shared(struct server *s, struct command_slot *slot, struct bu
 
 static void answer_overview(struct server *s, struct command_slot *slot)
 {
-    if (admin_call_may(slot->call, ADMIN_CHANGE)) {
-        show_overview_all(s, &s->json);
+    if (admin_call_has_permission(slot->call, ADMIN_CHANGE)) {
+        show_overview_privileged(s, &s->json);
         commands_reply(s, slot, &s->json);
     } else {
-        answer_shared(s, slot, &s->shown.overview, show_overview);
+        answer_shared(s, slot, &s->rendered.overview, show_overview);
     }
 }
 
 static void answer_history(struct server *s, struct command_slot *slot)
 {
-    if (admin_call_may(slot->call, ADMIN_CHANGE)) {
-        show_history_all(s, &s->json);
+    if (admin_call_has_permission(slot->call, ADMIN_CHANGE)) {
+        show_history_privileged(s, &s->json);
         commands_reply(s, slot, &s->json);
     } else {
-        answer_shared(s, slot, &s->shown.history, show_history);
+        answer_shared(s, slot, &s->rendered.history, show_history);
     }
 }
 
@@ -152,7 +152,7 @@ static void run_locks(void *server, struct admin_call *call, struct admin_reques
 {
     struct buf json = BUF_INIT;
 
-    show_locks(server, admin_call_may(call, ADMIN_CHANGE), r->from, &json);
+    show_locks(server, admin_call_has_permission(call, ADMIN_CHANGE), r->from, &json);
     admin_answer(call, 0, 0, NULL, json.data, json.size);
     buf_done(&json);
 }
@@ -161,7 +161,7 @@ static void run_lock_history(void *server, struct admin_call *call, struct admin
 {
     struct buf json = BUF_INIT;
 
-    if (show_lock_history(server, admin_call_may(call, ADMIN_CHANGE),
+    if (show_lock_history(server, admin_call_has_permission(call, ADMIN_CHANGE),
                           cursor_over(r->key->data, r->key->size), &json)) {
         admin_answer(call, 0, 0, NULL, json.data, json.size);
     } else {

@@ -68,7 +68,7 @@ void server_address_review(struct server *s)
     review_api_url(s);
     s->only_local = elsewhere && net_is_local(s->net);
     if (s->only_local && !was_logged) {
-        log_warning("raftd", only_local, LOG_STR("listen", s->bound),
+        log_warning("raftd", only_local, LOG_STR("listen", s->bound_address),
                     LOG_STR("do", only_local_advice));
     }
 }
@@ -87,18 +87,18 @@ static const struct host_port advertised_key = {"advertise.invalid", 1};
 static bool has_lost_advertised(struct server *s, const struct address_list *advertised)
 {
     const enum listener_presence presence = listener_presence_of(advertised->items);
-    const struct address_list known = address_book_get(&s->book, &advertised_key);
+    const struct address_list known = address_book_get(&s->address_book, &advertised_key);
     const bool is_known = address_list_has(&known, advertised->items);
 
     s->address.had_advertised |= presence == LISTENER_PRESENT;
     if (presence == LISTENER_PRESENT && !is_known) {
-        address_book_put(&s->book, &advertised_key, advertised);
+        address_book_put(&s->address_book, &advertised_key, advertised);
     }
     if (presence != LISTENER_ABSENT || s->address.had_advertised) {
         return presence == LISTENER_ABSENT;
     }
     if (is_known && net_is_dialled(s->net)) {
-        address_book_put(&s->book, &advertised_key, &(struct address_list){0});
+        address_book_put(&s->address_book, &advertised_key, &(struct address_list){0});
         return false;
     }
     return is_known && raft_membership(node_raft(s->node))->members_count > 1;
@@ -127,7 +127,7 @@ static void put_lost(struct server *s, struct buf *out)
         has_lost_advertised(s, &advertised)) {
         buf_printf(out, "its host no longer has the address %s, which it advertises", own.host);
     } else if (has_lost_bound(s)) {
-        buf_printf(out, "its host no longer has the address on which it listens: %s", s->bound);
+        buf_printf(out, "its host no longer has the address on which it listens: %s", s->bound_address);
     }
 }
 

@@ -201,7 +201,7 @@ static void end_scrub(struct server *s)
     }
 }
 
-static void take_step(struct server *s)
+static void finish_scrub_step(struct server *s)
 {
     struct server_files *f = &s->files;
     const uint64_t pause_us = f->scrub.job.took_us * (s->now >= f->hurry_at ? 1 : PAUSE_TIMES);
@@ -224,7 +224,7 @@ void server_files_turn(struct server *s)
         finish_presence_check(s);
     }
     if (f->scrub.runner && background_job_collect(f->scrub.runner, 0)) {
-        take_step(s);
+        finish_scrub_step(s);
     }
     run_if_due(s, &f->presence);
     if (may_scrub(s)) {
@@ -263,7 +263,7 @@ void server_files_open(struct server *s)
 
 /* Logs an error and exits without waiting for a read that hangs. The files are valid as they are,
  * so a disk that does not answer must not keep the process from ending. */
-[[noreturn]] void server_end_without_read(const struct server *s)
+[[noreturn]] void server_exit_on_hung_read(const struct server *s)
 {
     log_error("raftd", "the disk hangs: a read is outstanding, raftd ends without it",
               LOG_STR("path", s->config->data_dir), LOG_U64("waited_ms", SERVER_READ_WAIT_MS),
@@ -277,7 +277,7 @@ void server_files_close(struct server *s)
 
     for (size_t i = 0; i < sizeof jobs / sizeof jobs[0]; i++) {
         if (jobs[i] && !background_job_close(jobs[i], SERVER_READ_WAIT_MS)) {
-            server_end_without_read(s);
+            server_exit_on_hung_read(s);
         }
     }
 }

@@ -52,7 +52,7 @@ void server_files_check_batch(struct server *s);
 void server_files_check_refusal(struct server *s, const struct node_out *out);
 mono_ms server_files_due(const struct server *s);
 /* Logs an error and exits the process, because a read from the disk hangs during a stop. */
-[[noreturn]] void server_end_without_read(const struct server *s);
+[[noreturn]] void server_exit_on_hung_read(const struct server *s);
 /* Ends the background checks of the files. Call it before the store is closed. */
 void server_files_close(struct server *s);
 

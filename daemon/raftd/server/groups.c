@@ -14,14 +14,14 @@ static void set_list(struct owners *owners, const struct config_list *list)
     owners_set_list(owners, paths, list->count);
 }
 
-void server_groups_advise(const struct config *config, const char *path, struct buf *out)
+void server_cgroups_advise(const struct config *config, const char *path, struct buf *out)
 {
     const struct config_list *list = &config->api_lease_cgroups;
     struct owners *owners = owners_open(NULL);
 
     set_list(owners, list);
     for (uint32_t i = 0; i < list->count; i++) {
-        const char *trouble = server_groups_trouble(config, owners, list->items[i]);
+        const char *trouble = server_cgroups_trouble(config, owners, list->items[i]);
 
         if (trouble) {
             buf_printf(out, "%s: warning: api.lease_cgroup: %s has no effect: %s\n", path,
@@ -31,12 +31,12 @@ void server_groups_advise(const struct config *config, const char *path, struct 
     owners_close(owners);
 }
 
-void server_groups_take(struct server *s)
+void server_cgroups_apply(struct server *s)
 {
     set_list(s->owners, &s->config->api_lease_cgroups);
 }
 
-const char *server_groups_trouble(const struct config *config, const struct owners *owners,
+const char *server_cgroups_trouble(const struct config *config, const struct owners *owners,
                                   const char *group)
 {
     return config->api_listen.count ? owners_trouble(owners, group)

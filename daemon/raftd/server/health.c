@@ -22,7 +22,7 @@ void server_health_commit(struct server *s, uint64_t took_ms)
     h->slow_until = h->commit_ms > (was_slow ? slow_ms / 2 : slow_ms) ? s->now + SLOW_KNOWN_MS : 0;
 }
 
-enum peer_disk server_disk(const struct server *s)
+enum peer_disk server_disk_status(const struct server *s)
 {
     return s->stalled || server_files_status(s) >= STORE_LOG_DAMAGED ? PEER_DISK_STALLED
            : s->space != SERVER_SPACE_ENOUGH                            ? PEER_DISK_LOW
@@ -32,5 +32,5 @@ enum peer_disk server_disk(const struct server *s)
 
 void server_health_turn(struct server *s)
 {
-    node_set_disk(s->node, server_disk(s));
+    node_set_disk(s->node, server_disk_status(s));
 }

@@ -11,7 +11,7 @@ uint32_t server_file_timeout_ms(const struct config *c)
     return (uint32_t)c->election_timeout_ms / 10;
 }
 
-uint64_t server_descriptors(void)
+uint64_t server_descriptor_limit(void)
 {
     struct rlimit files;
 
@@ -23,12 +23,12 @@ struct admin_config server_admin_config(const struct config *c)
     return (struct admin_config){.socket_path = c->admin_socket,
                                  .mode = c->admin_mode,
                                  .sidecars_max = (uint32_t)c->admin_max_sidecars,
-                                 .descriptors = server_descriptors()};
+                                 .descriptors = server_descriptor_limit()};
 }
 
 void server_share_descriptors(struct server *s)
 {
     const uint64_t used = admin_connections(s->admin) + owners_descriptors(s->owners);
 
-    api_lend_descriptors(s->api, used - min_u64(used, UNCOUNTED));
+    api_set_descriptors_used_elsewhere(s->api, used - min_u64(used, UNCOUNTED));
 }

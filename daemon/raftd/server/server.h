@@ -78,7 +78,7 @@ struct server_cache_file {
 
 struct server_lock_history { /* when changes are shown; the node has the history itself */
     struct lock_news news;
-    uint64_t shown;  /* its edit count when a change last caused an early overview */
+    uint64_t shown_edits;  /* its edit count when a change last caused an early overview */
     mono_ms show_at; /* changes cause no early overview before this time */
 };
 
@@ -174,7 +174,7 @@ struct server {
     struct server_counts counts;
     struct tls_context *certs;     /* in force; a reload replaces it; NULL: no [tls] */
     mono_ms certs_report_at;         /* when to update the TLS status in the hello next */
-    mono_ms trial_until;           /* until then, `check-config` continues the trial of net_try() */
+    mono_ms trial_until;           /* until then, `check-config` continues the trial of net_start_trials() */
     struct tls_context *api_certs; /* `certs` with [api] client_ca; NULL without [api] https */
     struct server_cert_files cert_files;
     struct server_address address;
@@ -185,7 +185,7 @@ struct server {
     mono_ms ready_at;         /* the end of the start, since when this node hears other nodes */
     mono_ms now;              /* the time of this turn */
     mono_ms progress_at;      /* during a long start: when systemd gets the next message */
-    mono_ms progress_said_at; /* during a long start: when the log gets the next line */
+    mono_ms progress_logged_at; /* during a long start: when the log gets the next line */
 
     struct event *timer;
     struct event *events[6]; /* the two eventfds of the store, three signals, and the owners */
@@ -217,11 +217,11 @@ struct server {
     bool stalled;
     struct stall stall;
     struct log_limit peer_port_log;
-    char bound[256]; /* the numeric address of the members' port */
-    bool only_local; /* `bound` is a loopback address, although other hosts have to reach it */
+    char bound_address[256]; /* the numeric address of the members' port */
+    bool only_local; /* `bound_address` is a loopback address, although other hosts have to reach it */
     bool log_full;   /* the warning about a full log was logged */
     enum server_space space; /* as it was logged last */
-    mono_ms unbelieved_at; /* when an impossible message was last logged; 0: never */
+    mono_ms impossible_logged_at; /* when an impossible message was last logged; 0: never */
 
     struct store_applied mark; /* the log position and digest of the rows on disk, at the start */
     struct store_row *checkpoint_rows;
@@ -238,7 +238,7 @@ struct server {
     raft_index checkpoint_snapshot;
     uint32_t checkpoint_format; /* of the checkpoint under way */
 
-    bool ran;            /* raftd_open() succeeded */
+    bool has_started;            /* raftd_open() succeeded */
     bool draining;       /* stopping: no new requests are accepted, open ones are finished */
     mono_ms drain_until; /* the deadline of the stop; 0: no turn has seen `stop_wanted` */
 
@@ -255,14 +255,14 @@ struct server {
     struct buf watch_seen;      /* last sent to watchers, without values that always change */
     struct node_public view;    /* this node, as queries and watchers see it in this turn */
     struct buf json;            /* the reply being written */
-    struct server_rendered shown;
+    struct server_rendered rendered;
     struct leader_history leaders;
-    struct past_problems past;
+    struct past_problems past_problems;
     struct past_problems failures; /* failures of services, which have no duration */
     struct audit_log audit_records;
     struct server_lock_history lock_history;
     struct server_cache_file cache_files[CACHE_FILE_KINDS];
-    struct address_book book;
+    struct address_book address_book;
     uint64_t drain_requests; /* counts `drain` and `undrain`, as edits of their cache file */
     struct server_lock_list lock_lists[2]; /* for unprivileged clients, and for privileged ones */
 };
@@ -297,10 +297,10 @@ bool server_peer_port_admits(void *server, int fd);
 void server_peer_port_review(struct server *s);
 
 /* groups.c: appends a warning for each control group in [api] lease_cgroup that has no effect. */
-void server_groups_advise(const struct config *config, const char *path, struct buf *out);
+void server_cgroups_advise(const struct config *config, const char *path, struct buf *out);
 /* Passes [api] lease_cgroup to owners/. Call it at the start and after a reload. */
-void server_groups_take(struct server *s);
-const char *server_groups_trouble(const struct config *config, const struct owners *owners,
+void server_cgroups_apply(struct server *s);
+const char *server_cgroups_trouble(const struct config *config, const struct owners *owners,
                                   /* Returns why this control group of [api] lease_cgroup has no
                                    * effect, or NULL if it works. */
                                   const char *group);
@@ -310,13 +310,13 @@ void server_health_turn(struct server *s); /* Reports the status of the disk to 
 /* Records how long a log commit took, to detect a slow disk. */
 void server_health_commit(struct server *s, uint64_t took_ms);
 /* Returns the status of this node's disk, as all members show it. */
-enum peer_disk server_disk(const struct server *s);
+enum peer_disk server_disk_status(const struct server *s);
 
 /* limits.c */
 /* Returns how long the loop thread may wait for another thread that uses a file. The time is so
  * short that no claim expires because of it. */
 uint32_t server_file_timeout_ms(const struct config *c);
-uint64_t server_descriptors(void); /* Returns the process's limit of open files. */
+uint64_t server_descriptor_limit(void); /* Returns the process's limit of open files. */
 /* Returns the settings of the admin socket. The result borrows its path from `c`. */
 struct admin_config server_admin_config(const struct config *c);
 /* Reports to the [api] port how many descriptors the sidecars use, so that it takes only the
@@ -325,13 +325,13 @@ void server_share_descriptors(struct server *s);
 
 /* snapshots.c: reads the rows on disk, for members and for backups; see struct node_source. */
 /* Installs the functions with which the node reads snapshots from the store. */
-void server_set_source(struct server *s);
+void server_set_snapshot_source(struct server *s);
 void *server_snapshot_open(struct server *s, struct state_position *mark);
 /* Opens a snapshot of the state in memory, and stores its position in `mark`. Only backups use
  * it. */
 void *server_snapshot_of_memory(struct server *s, struct state_position *mark);
 /* Returns true if no snapshot can be opened now, because a closed one still waits for the disk. */
-bool server_snapshots_wait(const struct server *s);
+bool server_snapshots_are_blocked(const struct server *s);
 /* Returns true if the snapshot's next piece has been read from the disk. */
 bool server_snapshot_is_ready(void *snapshot);
 int server_snapshot_read(void *server, void *snapshot, size_t bytes_max, struct buf *out);

@@ -57,7 +57,7 @@ static bool needs_read(const struct shared_read *c)
     return c->ended == c->begun && c->wanted > c->begun;
 }
 
-void shared_read_ask(struct shared_read *c)
+void shared_read_start(struct shared_read *c)
 {
     static const struct method method = {run, CALL_UNCOUNTED, 0};
     static const struct sink sink = {.end = end, .cut = cut};

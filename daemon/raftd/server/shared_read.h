@@ -36,7 +36,7 @@ void shared_read_wait(struct shared_read *c, shared_read_cb *cb, void *client);
 
 /* Starts a linearizable read if a client needs one and none is running. Call it before
  * calls_ask(). */
-void shared_read_ask(struct shared_read *c);
+void shared_read_start(struct shared_read *c);
 /* Calls the callbacks of the clients whose read has ended or timed out. */
 void shared_read_answer(struct shared_read *c);
 /* Returns when a read has to start or a client has to be answered, or UINT64_MAX. */

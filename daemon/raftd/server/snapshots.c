@@ -57,7 +57,7 @@ static void read_rows(void *job)
  * for the next attempt. */
 void *server_snapshot_open(struct server *s, struct state_position *mark)
 {
-    if (server_snapshots_wait(s)) {
+    if (server_snapshots_are_blocked(s)) {
         return NULL;
     }
     struct snapshot *snapshot = mem_zalloc(sizeof *snapshot);
@@ -91,7 +91,7 @@ void *server_snapshot_of_memory(struct server *s, struct state_position *mark)
     return snapshot;
 }
 
-bool server_snapshots_wait(const struct server *s)
+bool server_snapshots_are_blocked(const struct server *s)
 {
     return s->closed_snapshots != NULL;
 }
@@ -197,11 +197,11 @@ void server_snapshots_end(struct server *s)
 {
     free_closed(s, SERVER_READ_WAIT_MS);
     if (s->closed_snapshots) {
-        server_end_without_read(s);
+        server_exit_on_hung_read(s);
     }
 }
 
-void server_set_source(struct server *s)
+void server_set_snapshot_source(struct server *s)
 {
     const struct node_source source = {s, open_snapshot, server_snapshot_read,
                                        server_snapshot_close};

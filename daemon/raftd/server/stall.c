@@ -8,7 +8,7 @@ void stall_committed(struct stall *s, uint64_t took_ms)
     s->next = (s->next + 1) % STALL_KEPT;
 }
 
-uint64_t stall_after(const struct stall *s, uint64_t timeout_ms)
+uint64_t stall_limit_ms(const struct stall *s, uint64_t timeout_ms)
 {
     uint64_t usual = UINT64_MAX;
 

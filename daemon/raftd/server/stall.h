@@ -17,6 +17,6 @@ struct stall {
 void stall_committed(struct stall *s, uint64_t took_ms);
 /* Returns after how many ms a commit counts as hanging: `timeout_ms`, or a multiple of the fastest
  * recent commit if that is longer. */
-uint64_t stall_after(const struct stall *s, uint64_t timeout_ms);
+uint64_t stall_limit_ms(const struct stall *s, uint64_t timeout_ms);
 
 #endif

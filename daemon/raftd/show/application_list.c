@@ -29,10 +29,10 @@ struct application_instance application_instance_on(const struct report_status *
     MEMBER_EACH (m, s) { /* the last report of a silent member may no longer be true */
         instance.waits &= m->id != member || m->answers != REPORT_NO;
     }
-    if (member == s->application.starved.member && s->application.starved.age_ms < c->lost_ms &&
+    if (member == s->application.majority_loss.member && s->application.majority_loss.age_ms < c->lost_ms &&
         (instance_is_connected(c) || c->gone_ms < APPLICATION_MEMORY_MS)) {
         instance.loss = LOSS_MAJORITY;
-        instance.loss_ms = s->application.starved.age_ms;
+        instance.loss_ms = s->application.majority_loss.age_ms;
     } else if (c->cause == HANDOVER_REASON_MAJORITY && c->gone_ms < APPLICATION_MEMORY_MS) {
         instance.loss = LOSS_MAJORITY;
         instance.loss_ms = c->gone_ms;
@@ -48,21 +48,21 @@ struct application_instance application_instance_on(const struct report_status *
 
 /* ---- Sentences ---- */
 
-static const char *const verbs[APPLICATION_STATES] = {
+static const char *const state_phrases[APPLICATION_STATES] = {
     [APPLICATION_UNKNOWN] = "is not known to run", [APPLICATION_RUNS] = "runs",
     [APPLICATION_DONE] = "has finished",           [APPLICATION_MOVING] = "moves away",
     [APPLICATION_FAILING] = "keeps failing",       [APPLICATION_NOWHERE] = "runs nowhere"};
 
 /* Returns true if the application is displayed as "starting". Only the display distinguishes this
  * from APPLICATION_RUNS. */
-static bool shows_start(const struct application_row *r)
+static bool is_shown_as_starting(const struct application_row *r)
 {
     return r->state == APPLICATION_RUNS && r->is_starting;
 }
 
 /* Returns the phrase for the application's state, such as "is starting". APPLICATION_FAILING lasts
  * for a while after the last failure, so the phrase then says what has happened since. */
-static const char *verb_of(const struct report_status *s, const struct application_row *r)
+static const char *state_phrase(const struct report_status *s, const struct application_row *r)
 {
     const struct instance_status *own = instance_status_of(s, r, s->public.leader);
 
@@ -71,7 +71,7 @@ static const char *verb_of(const struct report_status *s, const struct applicati
                : r->is_starting        ? "is starting"
                                        : "has run for less than 10s";
     }
-    return shows_start(r) ? "is starting" : verbs[r->state];
+    return is_shown_as_starting(r) ? "is starting" : state_phrases[r->state];
 }
 
 /* Returns a phrase that says what prevents this member from leading, or NULL if nothing does. */
@@ -80,7 +80,7 @@ static const char *obstacle_of(const struct report_status *s, const struct repor
     const struct application_table *t = s->application.table;
     const enum raft_ability ability = m->answers == REPORT_NO ? RAFT_SILENT : m->ability;
 
-    return takeover_obstacle_text(table_obstacle(t, NULL, table_place_of(t, m->id), ability));
+    return takeover_obstacle_text(table_obstacle(t, NULL, table_index_of(t, m->id), ability));
 }
 
 static void put_loss(const char *before, struct application_instance instance, struct buf *out)
@@ -122,7 +122,7 @@ static void put_state(const struct report_status *s, const struct application_ro
 {
     const struct application_instance own = described_instance(s, r, s->public.leader);
 
-    buf_put_str(out, verb_of(s, r));
+    buf_put_str(out, state_phrase(s, r));
     if (r->state == APPLICATION_UNKNOWN) {
         return;
     }
@@ -205,13 +205,13 @@ static void put_other_losses(const struct report_status *s, const struct applica
 {
     MEMBER_EACH (m, s) {
         const struct application_instance instance = described_instance(s, r, m->id);
-        const bool is_said = m->id == s->public.leader || (instance.waits && !obstacle_of(s, m));
+        const bool is_mentioned = m->id == s->public.leader || (instance.waits && !obstacle_of(s, m));
 
         if (instance.loss == LOSS_MAJORITY) {
             buf_put_str(out, ". ");
             buf_put_str(out, m->label.text);
             buf_printf(out, " lost the majority %s ago", human_duration_text(instance.loss_ms).text);
-        } else if (instance.loss == LOSS_FAILED && !is_said) {
+        } else if (instance.loss == LOSS_FAILED && !is_mentioned) {
             put_loss(". It", instance, out);
             buf_put_str(out, " on ");
             buf_put_str(out, m->label.text);
@@ -276,7 +276,7 @@ static bool put_why_leader_stays(const struct report_status *s, const struct app
     return out->size > begin;
 }
 
-static bool is_known(const struct report_status *s, const struct application_row *r)
+static bool has_been_seen(const struct report_status *s, const struct application_row *r)
 {
     MEMBER_EACH (m, s) {
         const struct instance_status *c = instance_status_of(s, r, m->id);
@@ -302,7 +302,7 @@ static void put_remedy(const struct report_status *s, const struct application_r
     } else if (r->needs_lock) {
         buf_put_str(out, ". No voter has all applications: start it on the leader, or run it "
                          "with raftctl lock");
-    } else if (r->column->is_expected && !is_known(s, r)) {
+    } else if (r->column->is_expected && !has_been_seen(s, r)) {
         buf_put_str(out, ". If its name is wrong, correct [cluster] applications in raftd.conf");
     } else if (!has_no_instance(s, r) && !put_why_leader_stays(s, r, out)) {
         buf_put_str(out, could_move ? ". Start it on the leader, or use raftctl transfer"
@@ -347,11 +347,11 @@ static void put_overall_summary(const struct report_status *s, struct buf *out)
         if (is_first || r->needs_lock) {
             put_summary(s, r, out);
         } else {
-            buf_put_str(out, verb_of(s, r));
+            buf_put_str(out, state_phrase(s, r));
         }
     }
     if (out->size == 0 && all->state > APPLICATION_NONE) { /* only the leader knows them */
-        buf_put_str(out, verbs[all->state]);
+        buf_put_str(out, state_phrases[all->state]);
     }
 }
 
@@ -368,7 +368,7 @@ static void put_cause(const struct report_status *s, const struct service_failur
 
 /* Appends a sentence that names an application whose stop delays this one's move, if there is any.
  * All applications move together, so one that has ended waits until the others have stopped. */
-static void put_awaited(const struct report_status *s, const struct application_row *r,
+static void put_move_blocker(const struct report_status *s, const struct application_row *r,
                         struct buf *out)
 {
     APPLICATION_ROW_EACH (other, s) {
@@ -406,10 +406,10 @@ static void put_outage(const struct report_status *s, const struct application_r
     down.is_down = true;
     down.record = record;
     put_summary(s, &down, out);
-    put_awaited(s, r, out);
+    put_move_blocker(s, r, out);
 }
 
-void application_list_put_down(const struct report_status *s, const struct table_column *column,
+void application_list_put_outage(const struct report_status *s, const struct table_column *column,
                                const struct service_record *record, struct buf *out)
 {
     APPLICATION_ROW_EACH (r, s) {

@@ -25,7 +25,7 @@ struct application_instance application_instance_on(const struct report_status *
 void application_list_fill(struct report_status *s);
 /* Appends the description of the outage of the application in `column`, starting with its label. If
  * `column` is NULL, appends the summary of all applications. */
-void application_list_put_down(const struct report_status *s, const struct table_column *column,
+void application_list_put_outage(const struct report_status *s, const struct table_column *column,
                                const struct service_record *record, struct buf *out);
 /* Attaches the service record to each application's row. `down` has a bit for each column of the
  * application table that is listed as a problem, and those rows are flagged as down. */

@@ -110,7 +110,7 @@ static const char *caveat_of(const struct lock_flags *m)
 
 /* Answers an HTTP health check that asks whether a lock is held through this node. The check fails
  * if the holder's service is down, although that holder still counts for hooks and DNS. */
-static void answer_check(void *server, void *call, const char *why_unconfirmed)
+static void answer_lock_check(void *server, void *call, const char *why_unconfirmed)
 {
     const struct server *s = server;
     struct holder_view now = holder_view_of(s, monitor_lock_name(call), why_unconfirmed);
@@ -130,7 +130,7 @@ static void answer_check(void *server, void *call, const char *why_unconfirmed)
 
 void show_check_lock(void *server, struct monitor_call *call)
 {
-    shared_read_wait(&((struct server *)server)->shared_read, answer_check, call);
+    shared_read_wait(&((struct server *)server)->shared_read, answer_lock_check, call);
 }
 
 /* ---- DNS ---- */
@@ -179,7 +179,7 @@ static bool has_names_below(const struct server *s, const char *name)
     return holder.finding != DNS_NO_HOLDER || lock_name_may_end_with(node_state(s->node), name);
 }
 
-static void answer_query(void *server, void *query, const char *why_unconfirmed)
+static void answer_dns_query(void *server, void *query, const char *why_unconfirmed)
 {
     const struct server *s = server;
     const char *lock = dns_lock_name(query);
@@ -201,5 +201,5 @@ static void answer_query(void *server, void *query, const char *why_unconfirmed)
 
 void show_dns_query(void *server, struct dns_query *query)
 {
-    shared_read_wait(&((struct server *)server)->shared_read, answer_query, query);
+    shared_read_wait(&((struct server *)server)->shared_read, answer_dns_query, query);
 }

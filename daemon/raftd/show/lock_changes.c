@@ -51,7 +51,7 @@ void lock_changes_put_names(struct jw *j, const struct node *node)
 
 /* Returns the lock's list of changes, which is empty if `r` is NULL. A record without a list still
  * knows its last change, which is then stored in `memory` and returned as a list of one. */
-static struct lock_log log_of(const struct lock_record *r, struct lock_change *memory)
+static struct lock_log changes_of(const struct lock_record *r, struct lock_change *memory)
 {
     if (!r || r->log) {
         return r ? *r->log : (struct lock_log){0};
@@ -72,7 +72,7 @@ static void put_flaps(struct jw *j, const struct lock_record *r, uint64_t now_ms
     }
 }
 
-static void open_change(struct jw *j, const struct lock_log *log, const struct lock_change *c,
+static void begin_change_object(struct jw *j, const struct lock_log *log, const struct lock_change *c,
                         const struct leader_history *leaders)
 {
     const uint64_t lost_ms = lock_analysis_lost_ms(log, c, leaders);
@@ -91,7 +91,7 @@ void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t
                              const struct leader_history *leaders, uint64_t now_ms)
 {
     struct lock_change memory;
-    const struct lock_log log = log_of(r, &memory);
+    const struct lock_log log = changes_of(r, &memory);
     uint32_t first = log.count > most ? log.count - most : 0;
 
     put_flaps(j, r, now_ms);
@@ -100,7 +100,7 @@ void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t
     }
     jw_array(j, "changes");
     for (uint32_t i = first; i < log.count; i++) {
-        open_change(j, &log, &log.changes[i], leaders);
+        begin_change_object(j, &log, &log.changes[i], leaders);
         jw_object_end(j);
     }
     jw_array_end(j);
@@ -117,7 +117,7 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
     const size_t value_size = password_offset(c->value, c->value_size);
     struct buf reason = BUF_INIT;
 
-    open_change(j, log, c, leaders);
+    begin_change_object(j, log, c, leaders);
     if (c->fence) {
         jw_strn(j, "value", c->value, value_size);
     } else {
@@ -141,7 +141,7 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
     buf_done(&reason);
 }
 
-void lock_changes_report(struct buf *out, const struct node *node,
+void lock_changes_put_history(struct buf *out, const struct node *node,
                          const struct leader_history *leaders, struct cursor name, uint64_t now_ms,
                          bool is_privileged)
 {
@@ -149,7 +149,7 @@ void lock_changes_report(struct buf *out, const struct node *node,
     const struct lock_record *r = lock_history_find(h, name.data, name.left);
     const struct state_lock_queue line = state_lock_queue(node_state(node), name.data, name.left);
     struct lock_change memory;
-    const struct lock_log log = log_of(r, &memory);
+    const struct lock_log log = changes_of(r, &memory);
     struct jw j = jw_open(out);
 
     if (r && !r->log && lock_history_of(h, &line.first)) {

@@ -44,7 +44,7 @@ static void put_waiting(struct jw *j, const struct state *state, const struct st
     struct state_kv at = line->first;
 
     jw_array(j, "waiting_members");
-    for (uint32_t i = 0; i < LOCK_LIST_WAITING_MAX && state_behind(state, at.key, at.key_size, &at);
+    for (uint32_t i = 0; i < LOCK_LIST_WAITING_MAX && state_candidate_after(state, at.key, at.key_size, &at);
          i++) {
         lock_changes_put_member(j, NULL, candidate_flags_find(state, at.lease).member);
     }
@@ -80,7 +80,7 @@ static void put_units(struct jw *j, struct cursor units)
     jw_array_end(j);
 }
 
-static void put_differing(struct jw *j, const struct state *state, struct cursor name,
+static void put_differing_setups(struct jw *j, const struct state *state, struct cursor name,
                           const struct lock_hosts *h)
 {
     const struct status_record of_holder = status_record_find(state, name, h->queue.first.lease);
@@ -135,7 +135,7 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
         jw_array_end(j);
     }
     if (h.differing_count) {
-        put_differing(j, node_state(v->node), name, &h);
+        put_differing_setups(j, node_state(v->node), name, &h);
     }
     return h.steps;
 }
@@ -152,11 +152,11 @@ static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct s
     const struct status_record status_record = status_record_find(node_state(v->node), name, holder->lease);
 
     put_name(j, holder->key, line->name_size);
-    jw_strn(j, "value", holder->value, lock_history_cut(holder));
+    jw_strn(j, "value", holder->value, lock_history_public_size(holder));
     jw_u64(j, "fence", holder->create_revision);
     put_lease(j, node_state(v->node), holder->lease, v->access == LOCK_LIST_ALL);
     jw_u64(j, "waiting", line->length - 1);
-    jw_flag(j, "value_cut", lock_history_cut(holder) < holder->value_size);
+    jw_flag(j, "value_cut", lock_history_public_size(holder) < holder->value_size);
     lock_put_flags(j, v->node, &flags);
     put_why(j, v, status_record.why, status_record.public_why);
     lock_put_since(j, node_lock_history(v->node), holder);
@@ -191,9 +191,9 @@ static void put_free_lock(struct jw *j, const struct lock_view *v, const struct 
 /* ---- Which locks are listed ---- */
 
 struct lock_selection { /* locks that were selected from a scan */
-    const struct lock_facts *locks[LOCK_LIST_CHOSEN_MAX];
+    const struct lock_facts *locks[LOCK_LIST_SELECTED_MAX];
     uint32_t count;
-    uint32_t all; /* includes the locks that did not fit */
+    uint32_t total; /* includes the locks that did not fit */
 };
 
 enum lock_list_group { ABANDONED, FREE_IN_TROUBLE, FREE, HELD_IN_TROUBLE, OTHER };
@@ -217,15 +217,15 @@ static enum lock_list_group group_of(const struct lock_facts *f)
                                                              : FREE;
 }
 
-/* Selects up to LOCK_LIST_CHOSEN_MAX locks of the groups from `first` to `last`, ordered by group
+/* Selects up to LOCK_LIST_SELECTED_MAX locks of the groups from `first` to `last`, ordered by group
  * and then by name. */
-static struct lock_selection choose(const struct lock_scan *scan, enum lock_list_group first, enum lock_list_group last)
+static struct lock_selection select_locks(const struct lock_scan *scan, enum lock_list_group first, enum lock_list_group last)
 {
     struct lock_selection c = {0};
 
     for (enum lock_list_group group = first; group <= last; group++) {
         for (uint32_t i = 0; i < scan->count; i++) {
-            if (group_of(&scan->locks[i]) == group && c.all++ < LOCK_LIST_CHOSEN_MAX) {
+            if (group_of(&scan->locks[i]) == group && c.total++ < LOCK_LIST_SELECTED_MAX) {
                 c.locks[c.count++] = &scan->locks[i];
             }
         }
@@ -285,10 +285,10 @@ static void put_free_locks(struct jw *j, const struct lock_view *v, const struct
         put_free_lock(j, v, c->locks[i], changes);
     }
     jw_array_end(j);
-    jw_u64(j, "free_locks_count", c->all);
+    jw_u64(j, "free_locks_count", c->total);
 }
 
-static void put_hidden(struct jw *j)
+static void put_hidden_lists(struct jw *j)
 {
     jw_null(j, "locks");
     jw_null(j, "locks_count");
@@ -302,7 +302,7 @@ void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor f
     struct lock_page l = {.from = from};
 
     if (v->access == LOCK_LIST_NOTHING) {
-        put_hidden(j);
+        put_hidden_lists(j);
         return;
     }
     (void)put_locks(j, v, &l);
@@ -313,7 +313,7 @@ void lock_list_put_page(struct jw *j, const struct lock_view *v, struct cursor f
         struct lock_scan scan;
 
         lock_scan_all(v->node, v->now, v->now_ms, &scan);
-        const struct lock_selection free_locks = choose(&scan, ABANDONED, FREE);
+        const struct lock_selection free_locks = select_locks(&scan, ABANDONED, FREE);
         put_free_locks(j, v, &free_locks, 0);
     }
     jw_u64(j, "now_ms", v->now_ms);
@@ -325,13 +325,13 @@ static uint32_t put_with_changes(struct jw *j, const struct lock_view *v)
     struct lock_scan scan;
 
     lock_scan_all(v->node, v->now, v->now_ms, &scan);
-    const struct lock_selection free_locks = choose(&scan, ABANDONED, FREE);
+    const struct lock_selection free_locks = select_locks(&scan, ABANDONED, FREE);
     uint64_t held = state_lock_queue_count(node_state(v->node));
     uint64_t share = LOCK_LIST_CHANGES / (held + free_locks.count + 1);
     struct lock_page l = {
         .changes = (uint32_t)min_u64(max_u64(share, LOCK_LIST_CHANGES_MIN), LOCK_LIST_CHANGES_MAX)};
 
-    l.troubled = choose(&scan, HELD_IN_TROUBLE, HELD_IN_TROUBLE);
+    l.troubled = select_locks(&scan, HELD_IN_TROUBLE, HELD_IN_TROUBLE);
     uint32_t steps = put_locks(j, v, &l);
     put_free_locks(j, v, &free_locks, l.changes);
     return steps + scan.steps;
@@ -358,7 +358,7 @@ static uint32_t put_leases(struct jw *j, const struct state *state)
         steps += 1 + (steps < LOCK_LIST_STEPS_MAX ? keys : 0);
         jw_object(j, NULL);
         put_lease(j, state, lease->id, true);
-        jw_u64_or_null(j, "keys", keys <= LOCK_LIST_KEYS_MAX && !state_is_shed(state), keys);
+        jw_u64_or_null(j, "keys", keys <= LOCK_LIST_KEYS_MAX && !state_is_being_freed(state), keys);
         jw_object_end(j);
     }
     jw_array_end(j);
@@ -387,7 +387,7 @@ uint32_t lock_list_put(struct buf *out, const struct lock_view *v)
     uint32_t steps = 0;
 
     if (v->access == LOCK_LIST_NOTHING) {
-        put_hidden(&j);
+        put_hidden_lists(&j);
     } else {
         steps = put_with_changes(&j, v);
     }

@@ -9,14 +9,14 @@
 
 enum { LATE_MS = 2000, TEXT_SIZE = 32 };
 
-static struct log_field number_if(const char *key, uint64_t value)
+static struct log_field nonzero_field(const char *key, uint64_t value)
 {
     return value ? LOG_U64(key, value) : LOG_STR(key, NULL);
 }
 
 /* Appends the bytes to `out` and returns them as a C string. A zero byte is written as \0, because
  * it would end the string. */
-static const char *text_of(const uint8_t *bytes, size_t size, struct buf *out)
+static const char *escape_zero_bytes(const uint8_t *bytes, size_t size, struct buf *out)
 {
     for (size_t i = 0; i < size; i++) {
         buf_put(out, bytes[i] ? bytes + i : (const uint8_t *)"\\0", bytes[i] ? 1 : 2);
@@ -49,11 +49,11 @@ static void log_change(void *server, const struct lock_record *r, const struct l
     lock_analysis_put_reason(c, node_label(s->node, c->previous).text, &why);
     log_write(is_bad ? LOG_WARNING : LOG_NOTICE, "raftd",
               c->fence ? "a lock has a new holder" : "a lock has no holder",
-              LOG_STR("lock", text_of(r->name, r->name_size, &name)),
-              number_if("member", c->member), LOG_STR("name", node_member_name(s->node, c->member)),
-              number_if("fence", c->fence), LOG_STR("cause", lock_analysis_cause_word(c)),
+              LOG_STR("lock", escape_zero_bytes(r->name, r->name_size, &name)),
+              nonzero_field("member", c->member), LOG_STR("name", node_member_name(s->node, c->member)),
+              nonzero_field("fence", c->fence), LOG_STR("cause", lock_analysis_cause_word(c)),
               LOG_STR("why", buf_str(&why)), LOG_STR("gap", gap), LOG_STR("gap_max", gap_max),
-              LOG_STR("ago", ago), number_if("suppressed", left_out), LOG_END);
+              LOG_STR("ago", ago), nonzero_field("suppressed", left_out), LOG_END);
     buf_done(&name);
     buf_done(&why);
 }

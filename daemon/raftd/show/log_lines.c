@@ -10,7 +10,7 @@
 
 /* Saves a copy of the Raft state in s->seen_view. If an assertion fails in a later turn, its
  * message uses this copy, because reading the node could fail again. */
-static void remember(struct server *s)
+static void save_raft_view(struct server *s)
 {
     raft_view_get(node_raft(s->node), &s->seen_view);
 }
@@ -39,12 +39,12 @@ static struct log_field name_field(const struct server *s, const char *key, raft
 
 void show_log_lines_begin(struct server *s)
 {
-    remember(s);
+    save_raft_view(s);
     node_public_get(s->node, s->now, &s->seen);
     show_status_line(s);
 }
 
-static void log_public(struct server *s, const struct node_out *out)
+static void log_state_change(struct server *s, const struct node_out *out)
 {
     struct node_public p;
 
@@ -153,7 +153,7 @@ static void log_snapshot(const struct server *s, const struct node_out *out)
 
 /* Logs a warning if this node's address in the membership differs from the one that it advertises,
  * because the other members use the address in the membership. */
-static void log_address(const struct server *s, const struct raft_membership *m)
+static void warn_of_address_mismatch(const struct server *s, const struct raft_membership *m)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct raft_member *self = &m->members[i];
@@ -193,13 +193,13 @@ static void log_membership(struct server *s)
     buf_done(&text);
     buf_done(&names);
     s->seen_membership = m->index;
-    log_address(s, m);
+    warn_of_address_mismatch(s, m);
     server_address_review(s);
 }
 
 void show_log_lines_turn(struct server *s, const struct node_out *out)
 {
-    remember(s);
+    save_raft_view(s);
     (void)show_is_starting(s); /* notices the end of the start, before any later fault */
     log_membership(s);
     log_handover_reason(s, out);
@@ -211,6 +211,6 @@ void show_log_lines_turn(struct server *s, const struct node_out *out)
         log_snapshot(s, out);
     }
     if (out->changed) {
-        log_public(s, out);
+        log_state_change(s, out);
     }
 }

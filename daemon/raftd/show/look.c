@@ -5,7 +5,7 @@
 /* A scan of many locks is expensive, so the next one waits 1 ms for this many steps. */
 enum { SCAN_STEPS_PER_MS = 8 };
 
-static void put_reached(const struct report_limit *limits, uint32_t count, struct buf *out)
+static void put_reached_limits(const struct report_limit *limits, uint32_t count, struct buf *out)
 {
     for (uint32_t i = 0; i < count; i++) {
         if (limits[i].is_reached) {
@@ -21,8 +21,8 @@ static void report_reached_limits(struct server *s, const struct report_status *
 {
     struct buf detail = BUF_INIT;
 
-    put_reached(status->admin_limits, status->admin_limits_count, &detail);
-    put_reached(status->limits, status->limits_count, &detail);
+    put_reached_limits(status->admin_limits, status->admin_limits_count, &detail);
+    put_reached_limits(status->api_limits, status->api_limits_count, &detail);
     node_set_finding(s->node, PROBLEM_LIMIT_REACHED, detail.size ? buf_str(&detail) : NULL);
     buf_done(&detail);
 }
@@ -38,5 +38,5 @@ void show_scan_turn(struct server *s)
     report_reached_limits(s, &status);
     s->problems.list = status.problems;
     s->problems.scan_at = s->now + max_u32(SCAN_INTERVAL_MS, s->problems.steps / SCAN_STEPS_PER_MS);
-    show_past_turn(s);
+    show_update_problem_history(s);
 }

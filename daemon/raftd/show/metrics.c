@@ -28,7 +28,7 @@ struct metric {
 #define APPLICATIONS(field) put_applications, FIELD(application_row, field), 1
 #define INSTANCES(value, divisor) put_instances, value, 0, divisor
 #define JOBS(value, divisor) put_jobs, value, 0, divisor
-#define BY(function) function, 0, 0, 1
+#define WRITTEN_BY(function) function, 0, 0, 1
 
 #define MS 1e3
 #define US 1e6
@@ -94,7 +94,7 @@ static void put_disk(struct buf *out, const struct metric *m, const struct metri
     }
 }
 
-static void put_reached(struct buf *out, const struct metric *m, const struct report_limit *limits,
+static void put_reached_limits(struct buf *out, const struct metric *m, const struct report_limit *limits,
                         uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -104,15 +104,15 @@ static void put_reached(struct buf *out, const struct metric *m, const struct re
 
 static void put_limits(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
-    put_reached(out, m, v->status.limits, v->status.limits_count);
+    put_reached_limits(out, m, v->status.api_limits, v->status.api_limits_count);
 }
 
 static void put_admin_limits(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
-    put_reached(out, m, v->status.admin_limits, v->status.admin_limits_count);
+    put_reached_limits(out, m, v->status.admin_limits, v->status.admin_limits_count);
 }
 
-static void put_contact(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_leader_contact(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     if (v->status.public.leader) {
         buf_printf(out, "%s %.9g\n", m->name, (double)v->status.public.contact_ms / MS);
@@ -133,7 +133,7 @@ static void put_requests(struct buf *out, const struct metric *m, const struct m
     put_results(out, m->name, "change", v->counts.changes);
 }
 
-static void put_delays(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_renewal_delays(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     for (uint32_t i = 0; i < CALL_DELAY_BOUNDS; i++) {
         buf_printf(out, "%s_bucket{le=\"%g\"} %" PRIu64 "\n", m->name, call_delay_bounds_ms[i] / MS,
@@ -188,7 +188,7 @@ static void put_names(struct buf *out, const struct metric *m, const struct metr
     }
 }
 
-static void put_maintained(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_member_in_maintenance(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     if (v->status.maintenance.member) {
         put_name(out, m, v->status.maintenance.member, v->status.maintenance.name);
@@ -244,7 +244,7 @@ static void put_backup(struct buf *out, const struct metric *m, const struct met
     }
 }
 
-static void put_started(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_start_time(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     buf_printf(out, "%s %.3f\n", m->name, v->started_s);
 }
@@ -296,7 +296,7 @@ static void put_problems(struct buf *out, const struct metric *m, const struct m
     }
 }
 
-static void put_problems_left(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_problems_left_out(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     buf_printf(out, "%s %" PRIu32 "\n", m->name, v->status.problems.left_out);
 }
@@ -312,7 +312,7 @@ static void put_locks(struct buf *out, const struct metric *m, const struct metr
     }
 }
 
-static void put_left_out(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_locks_left_out(struct buf *out, const struct metric *m, const struct metrics_view *v)
 {
     uint64_t count = v->status.locks;
 
@@ -389,34 +389,34 @@ static void put_jobs(struct buf *out, const struct metric *m, const struct metri
 /* The table of all metrics, in the order of /metrics and of the manual. */
 /* clang-format off */
 static const struct metric metrics[] = {
-    {"raftd_build_info", GAUGE, "Version of this raftd, as a label; always 1.", BY(put_build)},
-    {"raftd_node_info", GAUGE, "Id and name of this node, as labels; always 1. None without a name.", BY(put_own_name)},
-    {"raftd_state", GAUGE, "1 for the state of this node (status: state), 0 for the others.", BY(put_state)},
+    {"raftd_build_info", GAUGE, "Version of this raftd, as a label; always 1.", WRITTEN_BY(put_build)},
+    {"raftd_node_info", GAUGE, "Id and name of this node, as labels; always 1. None without a name.", WRITTEN_BY(put_own_name)},
+    {"raftd_state", GAUGE, "1 for the state of this node (status: state), 0 for the others.", WRITTEN_BY(put_state)},
     {"raftd_is_leader", GAUGE, "1 while this node may claim to lead.", NUMBER(status.public.is_leader)},
     {"raftd_lease_remaining_seconds", GAUGE, "How long the claim to lead is still valid; 0 without a claim.", SECONDS(status.public.lease_remaining_ms, MS)},
-    {"raftd_has_leader", GAUGE, "1 while this node knows a leader whose last message is recent.", BY(put_has_leader)},
+    {"raftd_has_leader", GAUGE, "1 while this node knows a leader whose last message is recent.", WRITTEN_BY(put_has_leader)},
     {"raftd_leader_id", GAUGE, "Id of the leader, 0 while none is known.", NUMBER(status.public.leader)},
-    {"raftd_leader_contact_seconds", GAUGE, "Time since the leader's last message; none without a leader.", BY(put_contact)},
+    {"raftd_leader_contact_seconds", GAUGE, "Time since the leader's last message; none without a leader.", WRITTEN_BY(put_leader_contact)},
     {"raftd_term", GAUGE, "Raft term of this node.", NUMBER(status.public.term)},
     {"raftd_fence", GAUGE, "Fencing token: term of the leader, 0 while none is known.", NUMBER(status.public.fence)},
     {"raftd_leader_changes_total", COUNTER, "How often the known leader or its term changed.", NUMBER(counts.leader_changes)},
     {"raftd_leaderships_total", COUNTER, "How often this node became leader.", NUMBER(counts.leaderships)},
     {"raftd_handovers_total", COUNTER, "Hand-overs of this leader to another voter.", NUMBER(counts.handovers)},
     {"raftd_handovers_failed_total", COUNTER, "Hand-overs of this leader that failed.", NUMBER(counts.handovers_failed)},
-    {"raftd_health", GAUGE, "1 for the health of the cluster (status: health), 0 for the others; the same on every member that keeps up with the leader.", BY(put_health)},
-    {"raftd_problem", GAUGE, "1 for each problem (status: problems). The subject is empty for the cluster, and for a lock or a job if [http] show_locks is no.", BY(put_problems)},
-    {"raftd_problems_left_out", GAUGE, "Problems that have no series, because the list is full.", BY(put_problems_left)},
+    {"raftd_health", GAUGE, "1 for the health of the cluster (status: health), 0 for the others; the same on every member that keeps up with the leader.", WRITTEN_BY(put_health)},
+    {"raftd_problem", GAUGE, "1 for each problem (status: problems). The subject is empty for the cluster, and for a lock or a job if [http] show_locks is no.", WRITTEN_BY(put_problems)},
+    {"raftd_problems_left_out", GAUGE, "Problems that have no series, because the list is full.", WRITTEN_BY(put_problems_left_out)},
     {"raftd_health_age_seconds", GAUGE, "Time since the leader's last report on the members; none without a report.", SECONDS(status.health.age_ms, MS)},
     {"raftd_failures_tolerated", GAUGE, "Voters that may fail, whichever they are, before the quorum is lost.", NUMBER(status.health.result.tolerates)},
     {"raftd_voters", GAUGE, "Voters in the membership in force.", NUMBER(status.voters)},
-    {"raftd_voters_needed", GAUGE, "Voters that make a quorum.", NUMBER(status.need)},
+    {"raftd_voters_needed", GAUGE, "Voters that make a quorum.", NUMBER(status.majority)},
     {"raftd_voters_reachable", GAUGE, "Voters that answer the leader, itself included; without a leader, those that this node can reach.", NUMBER(status.tally.reachable)},
-    {"raftd_voters_able", GAUGE, "Reachable voters that can store a write: their disk is not stalled, and they are not far behind.", NUMBER(status.tally.able)},
+    {"raftd_voters_able", GAUGE, "Reachable voters that can store a write: their disk is not stalled, and they are not far behind.", NUMBER(status.tally.writable)},
     {"raftd_membership_pending", GAUGE, "1 while a change of the membership is not committed.", NUMBER(status.members.pending)},
     {"raftd_commit_index", GAUGE, "Index of the last committed log entry known here.", NUMBER(status.commit)},
     {"raftd_applied_index", GAUGE, "Index of the last log entry applied to the state.", NUMBER(status.applied)},
-    {"raftd_first_index", GAUGE, "Index of the first log entry that is kept.", NUMBER(status.first)},
-    {"raftd_last_index", GAUGE, "Index of the last log entry.", NUMBER(status.last)},
+    {"raftd_first_index", GAUGE, "Index of the first log entry that is kept.", NUMBER(status.first_index)},
+    {"raftd_last_index", GAUGE, "Index of the last log entry.", NUMBER(status.last_index)},
     {"raftd_revision", GAUGE, "Revision of the replicated state.", NUMBER(status.revision)},
     {"raftd_level", GAUGE, "Which kinds of entries the cluster has stored, from 1 to 3. Level 2 adds leases, and level 3 keys above 480 bytes.", NUMBER(status.level)},
     {"raftd_keys", GAUGE, "Keys in the replicated state.", NUMBER(status.keys)},
@@ -432,8 +432,8 @@ static const struct metric metrics[] = {
     {"raftd_lock_starting", GAUGE, "1 while the holder of a lock starts, restarts, or keeps the lock although its check fails. 0 in a pause.", LOCKS(is_starting)},
     {"raftd_lock_changes_total", COUNTER, "How often a lock got a new holder.", LOCKS(holders)},
     {"raftd_lock_failures_total", COUNTER, "Holders of a lock that died, failed their check, did not get their address, or whose lease expired.", LOCKS(failures)},
-    {"raftd_lock_renewal_delay_seconds", "histogram", "Time from when a renewal of raftctl lock was due until this node answered that holder. It outlasts 0.7 of a TTL below 3 s, and 0.4 of a longer one.", BY(put_delays)},
-    {"raftd_locks_left_out", GAUGE, "Held locks that have no series, because of the limit of names or of [http] show_locks.", BY(put_left_out)},
+    {"raftd_lock_renewal_delay_seconds", "histogram", "Time from when a renewal of raftctl lock was due until this node answered that holder. It outlasts 0.7 of a TTL below 3 s, and 0.4 of a longer one.", WRITTEN_BY(put_renewal_delays)},
+    {"raftd_locks_left_out", GAUGE, "Held locks that have no series, because of the limit of names or of [http] show_locks.", WRITTEN_BY(put_locks_left_out)},
     {"raftd_locks_abandoned", GAUGE, "Abandoned locks (status: abandoned_locks), also if [http] show_locks is no.", NUMBER(status.abandoned_locks)},
     {"raftd_locks_no_standby", GAUGE, "Services without a standby (status: no_standby_locks), also if [http] show_locks is no.", NUMBER(status.no_standby_locks)},
     {"raftd_locks_stuck", GAUGE, "Locks whose holder is stuck (status: stuck_locks), also if [http] show_locks is no.", NUMBER(status.stuck_locks)},
@@ -448,7 +448,7 @@ static const struct metric metrics[] = {
     {"raftd_application_failure_age_seconds", GAUGE, "Time since an application has failed on a member; none when that is forgotten.", INSTANCES(INSTANCE_VALUE_FAILED, MS)},
     {"raftd_drained", GAUGE, "1 from raftctl drain until raftctl undrain: this member takes no locks and runs no jobs.", NUMBER(status.drained)},
     {"raftd_maintenance_seconds", GAUGE, "For how long a member of the cluster has had the permit of raftctl maintain. 0 if none has it.", SECONDS(status.maintenance.age_ms, MS)},
-    {"raftd_maintenance_info", GAUGE, "Id and name of that member, as labels; always 1.", BY(put_maintained)},
+    {"raftd_maintenance_info", GAUGE, "Id and name of that member, as labels; always 1.", WRITTEN_BY(put_member_in_maintenance)},
     {"raftd_cgroup_leases", GAUGE, "Key leases that this node revokes as soon as the control group of their client is empty.", NUMBER(group_leases)},
     {"raftd_cgroup_revocations_total", COUNTER, "Key leases that this node has revoked because the control group of their client was empty.", NUMBER(group_revocations)},
     {"raftd_jobs", GAUGE, "Jobs of raftctl once that have a record.", NUMBER(jobs.all)},
@@ -462,18 +462,18 @@ static const struct metric metrics[] = {
     {"raftd_history_oldest_revision", GAUGE, "The first revision that can be watched on this node; 0 if there is none.", NUMBER(status.history.oldest)},
     {"raftd_history_bytes", GAUGE, "Memory of the history of changes.", NUMBER(status.history.bytes)},
     {"raftd_history_max_bytes", GAUGE, "storage.history_bytes of this node.", NUMBER(status.history_max_bytes)},
-    {"raftd_member_info", GAUGE, "Id and name of each member that has a name, as labels; always 1.", BY(put_names)},
+    {"raftd_member_info", GAUGE, "Id and name of each member that has a name, as labels; always 1.", WRITTEN_BY(put_names)},
     {"raftd_member_connected", GAUGE, "1 while the link of this node to a member is up.", MEMBERS(connected, 1)},
     {"raftd_member_invited", GAUGE, "1 while a member is invited and has not joined.", MEMBERS(invited, 1)},
-    {"raftd_member_answers", GAUGE, "1 while a member answers the leader; without a leader, while this node can reach it.", BY(put_answers)},
-    {"raftd_member_link_missing", GAUGE, "1 while a member cannot reach another one, although both are known to run; none otherwise.", BY(put_missing_links)},
+    {"raftd_member_answers", GAUGE, "1 while a member answers the leader; without a leader, while this node can reach it.", WRITTEN_BY(put_answers)},
+    {"raftd_member_link_missing", GAUGE, "1 while a member cannot reach another one, although both are known to run; none otherwise.", WRITTEN_BY(put_missing_links)},
     {"raftd_member_match_index", GAUGE, "Last log entry that a member is known to have.", MEMBERS(match_index, 1)},
     {"raftd_member_lag_entries", GAUGE, "Log entries that a member does not have yet.", MEMBERS(lag, 1)},
     {"raftd_member_contact_seconds", GAUGE, "Time since a member answered.", MEMBERS(contact_ms, MS)},
-    {"raftd_requests_total", COUNTER, "Requests that were answered on the admin socket or the [api] port, by kind and result.", BY(put_requests)},
+    {"raftd_requests_total", COUNTER, "Requests that were answered on the admin socket or the [api] port, by kind and result.", WRITTEN_BY(put_requests)},
     {"raftd_snapshots_sent_total", COUNTER, "Snapshots that members have installed from this leader.", NUMBER(counts.snapshots_sent)},
     {"raftd_snapshots_received_total", COUNTER, "Snapshots that this node has installed.", NUMBER(counts.snapshots_received)},
-    {"raftd_disk_state", GAUGE, "1 for the state of the disk (status: disk), 0 for the others.", BY(put_disk)},
+    {"raftd_disk_state", GAUGE, "1 for the state of the disk (status: disk), 0 for the others.", WRITTEN_BY(put_disk)},
     {"raftd_disk_stalls_total", COUNTER, "Log commits that took longer than storage.stall_timeout.", NUMBER(counts.disk_stalls)},
     {"raftd_log_commit_p50_seconds", GAUGE, "Median time of the latest log commits; most are one sync of the journal.", SECONDS(status.log_commit_p50_us, US)},
     {"raftd_log_commit_p99_seconds", GAUGE, "99th percentile of the latest log commits.", SECONDS(status.log_commit_p99_us, US)},
@@ -483,7 +483,7 @@ static const struct metric metrics[] = {
     {"raftd_state_max_bytes", GAUGE, "storage.state_max_bytes of this node, which counts while it leads.", NUMBER(status.state_max_bytes)},
     {"raftd_disk_free_bytes", GAUGE, "Free space on the file system of data_dir.", NUMBER(status.free_bytes)},
     {"raftd_disk_reserve_bytes", GAUGE, "Space reserved for the log and the state.", NUMBER(status.reserve_bytes)},
-    {"raftd_backup_last_success_timestamp_seconds", GAUGE, "When raftctl backup --keep has last succeeded on this node; none before that.", BY(put_backup)},
+    {"raftd_backup_last_success_timestamp_seconds", GAUGE, "When raftctl backup --keep has last succeeded on this node; none before that.", WRITTEN_BY(put_backup)},
     {"raftd_tls_certificate_start_timestamp_seconds", GAUGE, "When the certificate of this node became valid; none without [tls].", TLS_DATE(cert_from_s)},
     {"raftd_tls_certificate_expiry_timestamp_seconds", GAUGE, "When the certificate of this node expires; none without [tls].", TLS_DATE(cert_until_s)},
     {"raftd_tls_ca_start_timestamp_seconds", GAUGE, "When the CA in tls.ca that expires first became valid; none without [tls].", TLS_DATE(ca_from_s)},
@@ -499,10 +499,10 @@ static const struct metric metrics[] = {
     {"raftd_dns_queries_total", COUNTER, "Packets that the [dns] port has received.", NUMBER(dns.queries)},
     {"raftd_dns_failures_total", COUNTER, "DNS queries that got SERVFAIL, because this node was out of touch or too many waited.", NUMBER(dns.failed)},
     {"raftd_admin_connections", GAUGE, "Open connections of the admin socket. Sidecars have room for [admin] max_sidecars.", NUMBER(status.admin_connections)},
-    {"raftd_admin_limit_reached", GAUGE, "1 if this limit of the admin socket was reached in the last minute.", BY(put_admin_limits)},
+    {"raftd_admin_limit_reached", GAUGE, "1 if this limit of the admin socket was reached in the last minute.", WRITTEN_BY(put_admin_limits)},
     {"raftd_api_connections", GAUGE, "Open connections of the [api] port.", NUMBER(api.http.connections)},
     {"raftd_api_streams", GAUGE, "Open streams, campaigns and lock requests, but no streams of keepalives. Streams and waiters each have room for [api] max_streams.", NUMBER(api.http.watchers)},
-    {"raftd_api_limit_reached", GAUGE, "1 if this limit of the [api] port was reached in the last minute.", BY(put_limits)},
+    {"raftd_api_limit_reached", GAUGE, "1 if this limit of the [api] port was reached in the last minute.", WRITTEN_BY(put_limits)},
     {"raftd_api_requests_total", COUNTER, "Requests on the [api] port.", NUMBER(api.http.requests)},
     {"raftd_api_unavailable_total", COUNTER, "Calls that failed because no leader answered in time.", NUMBER(api.unavailable)},
     {"raftd_api_denied_total", COUNTER, "Requests with missing or wrong credentials, for keys of another user, or from a browser.", NUMBER(api.denied)},
@@ -512,8 +512,8 @@ static const struct metric metrics[] = {
     {"raftd_api_watches_cancelled_total", COUNTER, "Watches of the [api] port that needed a revision which the history no longer has.", NUMBER(api.watches_cancelled)},
     {"process_resident_memory_bytes", GAUGE, "Resident memory, the mapped databases included.", NUMBER(status.rss_bytes)},
     {"process_open_fds", GAUGE, "Open file descriptors.", NUMBER(status.fds)},
-    {"process_cpu_seconds_total", COUNTER, "CPU time used, user and system.", BY(put_cpu)},
-    {"process_start_time_seconds", GAUGE, "Wall clock time of the start.", BY(put_started)},
+    {"process_cpu_seconds_total", COUNTER, "CPU time used, user and system.", WRITTEN_BY(put_cpu)},
+    {"process_start_time_seconds", GAUGE, "Wall clock time of the start.", WRITTEN_BY(put_start_time)},
 };
 /* clang-format on */
 

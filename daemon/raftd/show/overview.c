@@ -16,7 +16,7 @@ static struct lock_view view_of(const struct server *s, enum lock_list_access ac
                               s->now,  &s->leaders, !s->problems.scan.was_partial};
 }
 
-static const struct buf *lock_list(struct server *s, enum lock_list_access access)
+static const struct buf *cached_lock_list(struct server *s, enum lock_list_access access)
 {
     const struct state *state = node_state(s->node);
     struct server_lock_list *c = &s->lock_lists[access == LOCK_LIST_ALL];
@@ -43,11 +43,11 @@ static void put_overview(struct server *s, enum lock_list_access access, struct 
     status.public.is_leader = false;
     status.public.lease_remaining_ms = 0;
     uint32_t lease_ms = raft_lease_remaining(node_raft(s->node), s->now);
-    report_overview(out, &(struct report_overview){.status = &status,
+    report_put_overview(out, &(struct report_overview){.status = &status,
                                                    .now_ms = mono_wall_ms(),
                                                    .lease_ms = lease_ms ? lease_ms : REPORT_UNKNOWN,
                                                    .reads = s->calls.counts[CALL_READ].answered,
-                                                   .lock_list = lock_list(s, access),
+                                                   .lock_list = cached_lock_list(s, access),
                                                    .leader_history = &s->leaders});
     show_past_problems(s, access == LOCK_LIST_ALL, REPORT_RECENT_CHANGES, out);
 }
@@ -62,7 +62,7 @@ void show_overview(void *server, struct buf *out)
     put_overview(server, public_access(server), out);
 }
 
-void show_overview_all(struct server *s, struct buf *out)
+void show_overview_privileged(struct server *s, struct buf *out)
 {
     put_overview(s, LOCK_LIST_ALL, out);
 }
@@ -91,7 +91,7 @@ static void put_history(const struct server *s, bool is_privileged, struct buf *
     struct report_members members;
 
     show_members(s, &members);
-    report_history(out, &s->leaders, &members, mono_wall_ms());
+    report_put_history(out, &s->leaders, &members, mono_wall_ms());
     show_past_problems(s, is_privileged, PAST_PROBLEMS_MAX, out);
     show_failures(s, is_privileged, out);
     show_audit_records(s, is_privileged, out);
@@ -102,7 +102,7 @@ void show_history(void *server, struct buf *out)
     put_history(server, false, out);
 }
 
-void show_history_all(const struct server *s, struct buf *out)
+void show_history_privileged(const struct server *s, struct buf *out)
 {
     put_history(s, true, out);
 }
@@ -112,7 +112,7 @@ bool show_lock_history(const struct server *s, bool is_privileged, struct cursor
     if (!is_privileged && public_access(s) == LOCK_LIST_NOTHING) {
         return false;
     }
-    lock_changes_report(out, s->node, &s->leaders, name, mono_wall_ms(), is_privileged);
+    lock_changes_put_history(out, s->node, &s->leaders, name, mono_wall_ms(), is_privileged);
     return true;
 }
 
@@ -129,18 +129,18 @@ static uint64_t locks_version(struct server *s)
     struct server_lock_history *h = &s->lock_history;
     uint64_t edits = node_lock_history(s->node)->edits;
 
-    if (s->config->http_show_locks && edits != h->shown && s->now >= h->show_at) {
-        h->shown = edits;
+    if (s->config->http_show_locks && edits != h->shown_edits && s->now >= h->show_at) {
+        h->shown_edits = edits;
         h->show_at = s->now + LOCK_LIST_AGE_MS;
     }
-    return h->shown;
+    return h->shown_edits;
 }
 
 uint64_t show_overview_version(void *server)
 {
     struct server *s = server;
     const uint64_t own[] = {
-        s->leaders.edits,  s->past.edits,      s->seen.state, s->seen.leader,
+        s->leaders.edits,  s->past_problems.edits,      s->seen.state, s->seen.leader,
         s->seen.is_leader, s->seen_membership, locks_version(s), node_application_state(s->node)};
     struct node_health health;
     struct node_links links;
@@ -148,7 +148,7 @@ uint64_t show_overview_version(void *server)
     node_health_get(s->node, s->now, &health);
     node_links_get(s->node, &health, &links);
     uint64_t version = hash64(health.by, own, sizeof own);
-    version = hash64(version, links.mesh.lacks[MESH_LASTING], sizeof links.mesh.lacks[MESH_LASTING]);
+    version = hash64(version, links.mesh.missing_links[MESH_LASTING], sizeof links.mesh.missing_links[MESH_LASTING]);
     for (uint32_t i = 0; i < health.count; i++) {
         const struct node_member_health *m = &health.members[i];
         const uint64_t row[] = {m->ability, m->disk, net_is_connected(s->net, m->id)};

@@ -29,10 +29,10 @@ static void log_problem(void *server, const struct past_problem *past,
 
 /* Does nothing while this node is stopping, because it then loses its links and its leader, which
  * is not a problem of the cluster. */
-void show_past_turn(struct server *s)
+void show_update_problem_history(struct server *s)
 {
     if (!s->draining) {
-        past_problems_follow(&s->past, &(struct past_scan){.list = &s->problems.list,
+        past_problems_update(&s->past_problems, &(struct past_scan){.list = &s->problems.list,
                                                            .self = s->config->node_id,
                                                            .now = s->now,
                                                            .wall_ms = mono_wall_ms(),
@@ -69,7 +69,7 @@ static void put_problem(struct jw *j, const struct server *s, const struct past_
     jw_object_end(j);
 }
 
-static int by_beginning(const void *first, const void *second)
+static int compare_start_times(const void *first, const void *second)
 {
     const struct past_problem *a = *(const struct past_problem *const *)first,
                               *b = *(const struct past_problem *const *)second;
@@ -84,14 +84,14 @@ void show_past_problems(const struct server *s, bool is_privileged, uint32_t mos
     uint32_t count = 0, ended[PAST_RANKS] = {0};
     struct jw j = jw_reopen(out);
 
-    for (uint32_t i = s->past.count; i > 0; i--) {
-        const struct past_problem *p = &s->past.items[i - 1];
+    for (uint32_t i = s->past_problems.count; i > 0; i--) {
+        const struct past_problem *p = &s->past_problems.items[i - 1];
 
         if (!p->has_ended || ended[past_problem_rank(p)]++ < most) {
             shown[count++] = p;
         }
     }
-    qsort((void *)shown, count, sizeof(const struct past_problem *), by_beginning);
+    qsort((void *)shown, count, sizeof(const struct past_problem *), compare_start_times);
     jw_array(&j, "past_problems");
     for (uint32_t i = 0; i < count; i++) {
         put_problem(&j, s, shown[i], is_privileged);

@@ -7,7 +7,7 @@
 static void put_application(const void *status, const struct table_column *column,
                             const struct service_record *record, struct buf *out)
 {
-    application_list_put_down(status, column, record, out);
+    application_list_put_outage(status, column, record, out);
 }
 
 /* Sets h->is_starting if the health may be bad only because this node has just started, and may add
@@ -31,7 +31,7 @@ void show_problems(struct server *s, const struct lock_scan *locks, bool shows_l
                                     .listed = &s->config->locks,
                                     .locks = locks,
                                     .failures = &s->failures,
-                                    .disk = server_disk(s),
+                                    .disk = server_disk_status(s),
                                     .free_bytes = out->free_bytes,
                                     .reserve_bytes = out->reserve_bytes,
                                     .put_application = put_application,
@@ -47,13 +47,13 @@ void show_problems(struct server *s, const struct lock_scan *locks, bool shows_l
     out->problems = result.problems;
     out->now_ms = in.wall_ms;
     out->voters = result.members.voters;
-    out->need = result.members.need;
+    out->majority = result.members.need;
     out->tally = result.members.tally;
     h->result = result.health;
-    h->unlinked = result.unlinked;
+    h->unlinked = result.tolerance_lost_to_links;
     h->is_unsettled = result.is_unsettled;
-    h->by = result.members.by;
-    h->age_ms = h->by ? result.members.age_ms : REPORT_UNKNOWN;
+    h->reported_by = result.members.by;
+    h->age_ms = h->reported_by ? result.members.age_ms : REPORT_UNKNOWN;
     memcpy(h->differences, result.differences, sizeof h->differences);
     out->application.view.has_report = !result.problems.is_partial;
     application_list_add_records(out, node_services(s->node), result.applications_down);

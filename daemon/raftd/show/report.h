@@ -87,7 +87,7 @@ struct report_health {
     bool is_unsettled; /* as in struct node_links */
     bool is_starting;  /* the health is bad, but perhaps only because this process is new */
     char differences[HEALTH_SETTINGS][REPORT_LINE_SIZE / 4]; /* "": all members agree */
-    raft_id by;      /* the leader that reported this; 0: this node's own view */
+    raft_id reported_by;      /* the leader that reported this; 0: this node's own view */
     uint64_t age_ms; /* since that leader's report; REPORT_UNKNOWN: there is none */
 };
 
@@ -106,7 +106,7 @@ struct report_application { /* the state of all applications together */
     struct {
         raft_id member; /* the last leader that recently lost its majority; 0: none */
         uint32_t age_ms;
-    } starved;
+    } majority_loss;
     enum application_state state;
     uint64_t is_down; /* 0, 1 or REPORT_UNKNOWN */
     uint64_t count;   /* applications on this host */
@@ -142,7 +142,7 @@ struct report_status {
     struct uuid store;
     struct node_public public;
     struct report_leader leader;
-    raft_index commit, applied, first, last;
+    raft_index commit, applied, first_index, last_index;
     uint64_t revision;
     unsigned level;
     uint64_t keys, leases, key_watches;
@@ -159,22 +159,22 @@ struct report_status {
         const char *name, *advice;
         uint64_t value;
         bool is_reached;
-    } limits[REPORT_LIMITS_MAX]; /* of the [api] port */
-    uint32_t limits_count;
+    } api_limits[REPORT_LIMITS_MAX]; /* of the [api] port */
+    uint32_t api_limits_count;
     struct report_limit admin_limits[REPORT_LIMITS_MAX];
     uint32_t admin_limits_count, admin_connections;
     struct state_history history;
     uint64_t history_max_bytes;
     raft_index digest_index;
     uint64_t digest;
-    uint32_t voters, need;
+    uint32_t voters, majority;
     struct raft_tally tally;
     struct report_health health;
     struct problem_list problems;
     bool is_privileged; /* the client is privileged, so it may see the output of scripts */
     uint64_t now_ms;    /* the wall clock time to which the problems' ages refer */
     struct report_application application;
-    /* The committed membership. `voters`, `need` and `tally` refer to the membership in force. */
+    /* The committed membership. `voters`, `majority` and `tally` refer to the membership in force. */
     struct report_members members;
     const char *disk_state; /* peer_disk_text() */
     uint32_t log_commit_p50_us, log_commit_p99_us;
@@ -202,10 +202,10 @@ struct report_change_texts {     /* texts for the result of a change. NULL or ""
     const char *warning;
 };
 
-void report_status(struct buf *out, const struct report_status *s);
-void report_members(struct buf *out, const struct report_members *m);
-void report_leader(struct buf *out, const struct node_public *p, const struct report_leader *l);
-void report_is_leader(struct buf *out, const struct node_public *p);
+void report_put_status(struct buf *out, const struct report_status *s);
+void report_put_members(struct buf *out, const struct report_members *m);
+void report_put_leader(struct buf *out, const struct node_public *p, const struct report_leader *l);
+void report_put_is_leader(struct buf *out, const struct node_public *p);
 struct report_hold { /* the additional fields of the answer to `hold` */
     raft_id self;
     struct uuid cluster;
@@ -214,11 +214,11 @@ struct report_hold { /* the additional fields of the answer to `hold` */
     bool is_duplicate;      /* another exec has the same name */
     const char *stop_limit; /* NULL: the holder has its whole grace period */
 };
-void report_hold(struct buf *out, const struct node_public *p, const struct report_hold *h);
-void report_watch(struct buf *out, const struct node_public *p, const struct report_leader *l);
-/* Appends the same JSON as report_watch(), with the flag `duplicate`. It is for an exec whose name
+void report_put_hold(struct buf *out, const struct node_public *p, const struct report_hold *h);
+void report_put_watch(struct buf *out, const struct node_public *p, const struct report_leader *l);
+/* Appends the same JSON as report_put_watch(), with the flag `duplicate`. It is for an exec whose name
  * another exec already uses. */
-void report_watch_of_duplicate(struct buf *out, const struct node_public *p,
+void report_put_duplicate_watch(struct buf *out, const struct node_public *p,
                                const struct report_leader *l);
 
 enum { REPORT_RECENT_CHANGES = 20 }; /* changes of the leader that the overview shows */
@@ -231,8 +231,8 @@ struct report_overview {
     const struct buf *lock_list; /* the output of lock_list_put() */
     const struct leader_history *leader_history;
 };
-void report_overview(struct buf *out, const struct report_overview *o);
-void report_history(struct buf *out, const struct leader_history *c, const struct report_members *m,
+void report_put_overview(struct buf *out, const struct report_overview *o);
+void report_put_history(struct buf *out, const struct leader_history *c, const struct report_members *m,
                     uint64_t now_ms);
 
 /* Appends the JSON answer of /v1/leader. */
@@ -240,20 +240,20 @@ struct report_http_leader { /* the additional fields of /v1/leader */
     struct uuid cluster;
     raft_id self;
     struct report_leader leader;
-    const char *word; /* why no leader is known, as a word for programs; NULL: one is known */
+    const char *no_leader_reason; /* why no leader is known, as a word for programs; NULL: one is known */
     uint64_t etag;
 };
-void report_web(struct buf *out, const struct node_public *p, const struct report_http_leader *w);
+void report_put_http_leader(struct buf *out, const struct node_public *p, const struct report_http_leader *w);
 
-void report_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes,
+void report_put_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes,
                    bool is_unconfirmed);
-void report_bootstrap(struct buf *out, const struct uuid *cluster);
+void report_put_bootstrap(struct buf *out, const struct uuid *cluster);
 /* Appends the JSON result of a finished membership change or handover. */
-void report_change(struct buf *out, const struct report_change_request *asked,
+void report_put_change(struct buf *out, const struct report_change_request *asked,
                    const struct peer_change_reply *done, const struct report_change_texts *words);
 /* Appends the JSON that reports the progress of an unfinished membership change or handover.
  * `warning` may be "". */
-void report_progress(struct buf *out, const struct report_change_request *asked,
+void report_put_progress(struct buf *out, const struct report_change_request *asked,
                      const struct peer_change_reply *reply, const char *warning);
 
 #endif

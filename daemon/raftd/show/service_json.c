@@ -41,7 +41,7 @@ static void put_standby_labels(struct jw *j, const struct service_record *r)
 
 /* Returns the state to display for a service. A service that should be running is shown as
  * unconfirmed while there is no report from a leader. */
-static enum service_state state_of(const struct service_status *s, struct service_view v)
+static enum service_state displayed_state(const struct service_status *s, struct service_view v)
 {
     const bool was_fine =
         s->state == SERVICE_UP || s->state == SERVICE_STOPPING || s->state == SERVICE_STARTING;
@@ -58,9 +58,9 @@ void service_json_put(struct jw *j, const struct service_record *r, struct servi
     const enum service_clock since = s->state == SERVICE_STOPPED ? SERVICE_LEFT : SERVICE_WENT_DOWN;
 
     jw_object(j, "record");
-    jw_str(j, "state", service_state_word(state_of(s, v)));
+    jw_str(j, "state", service_state_word(displayed_state(s, v)));
     jw_u64(j, "state_ms",
-           state_of(s, v) == s->state ? service_age_ms(s, SERVICE_ENTERED, v.now) : 0);
+           displayed_state(s, v) == s->state ? service_age_ms(s, SERVICE_ENTERED, v.now) : 0);
     jw_u64_or_null(j, "down_ms", s->at[since] != SERVICE_NEVER, service_age_ms(s, since, v.now));
     jw_bool(j, "critical", service_is_down(s, v.now));
     jw_u64(j, "failures", s->failures);

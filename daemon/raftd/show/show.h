@@ -27,7 +27,7 @@ void show_members(const struct server *s, struct report_members *out);
 /* Clears the fields of `p` that change all the time, so that watchers get only real changes. It
  * also hides the start of a handover while the leader still has its claim, because reporting that
  * would hand out one more claim, for which the successor would have to wait. */
-void show_steady(struct node_public *p);
+void show_clear_volatile_fields(struct node_public *p);
 /* Records that a claim to lead was given to a client, if `p` contains one. Call this for every
  * state that leaves the process. */
 void show_record_claim(struct server *s, const struct node_public *p);
@@ -35,7 +35,7 @@ void show_record_claim(struct server *s, const struct node_public *p);
  * have no names. */
 void show_status(struct server *s, bool shows_locks, struct report_status *out);
 /* Formats seconds since 1970 as an ISO 8601 time in UTC. */
-struct report_date show_date(int64_t seconds);
+struct report_date show_format_date(int64_t seconds);
 void show_certs(const struct server *s, struct report_tls *out);
 
 /* Scans for problems, and adds them and the cluster's health to the otherwise complete status
@@ -55,9 +55,9 @@ void show_overview(void *server, struct buf *out);
 void show_history(void *server, struct buf *out);
 uint64_t show_overview_version(void *server);
 /* Appends the overview as JSON for a privileged client, with nothing hidden. */
-void show_overview_all(struct server *s, struct buf *out);
+void show_overview_privileged(struct server *s, struct buf *out);
 /* Appends the history as JSON for a privileged client, with nothing hidden. */
-void show_history_all(const struct server *s, struct buf *out);
+void show_history_privileged(const struct server *s, struct buf *out);
 /* Appends one page of the list of locks as JSON. `from` is the name to start at, or NULL for the
  * first page. */
 void show_locks(struct server *s, bool is_privileged, const struct blob *from, struct buf *out);
@@ -69,7 +69,7 @@ bool show_lock_history_public(void *server, struct cursor name, struct buf *out)
 
 /* Updates the history of problems from the current list, and logs those that began or ended. Call
  * it after each scan. */
-void show_past_turn(struct server *s);
+void show_update_problem_history(struct server *s);
 /* These three add a list to the JSON object at the end of `out`: the past problems, the failures of
  * services, and the audit records. `most` limits the number of ended problems of each rank. */
 void show_past_problems(const struct server *s, bool is_privileged, uint32_t most, struct buf *out);
@@ -101,7 +101,7 @@ void show_dns_query(void *server, struct dns_query *query);
 
 /* Returns the callbacks of the [http] port, except those for `status` and `members`, which are
  * commands. */
-struct monitor_ops show_web_ops(struct server *s);
+struct monitor_ops show_http_ops(struct server *s);
 /* Appends the text of /readyz. Returns true if the node is ready. */
 bool show_ready(void *server, bool verbose, struct buf *out);
 /* Appends the text of /metrics. If `with_names` is true, it includes the series that name

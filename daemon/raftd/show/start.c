@@ -36,7 +36,7 @@ static bool is_awaited(const struct server *s, const struct node_member_health *
 
     return may_answer(s, m->id) &&
            (!m->answers || (m->id == self && catches_up) ||
-            mesh_lacks(mesh, MESH_NOW, m->id, self) || mesh_lacks(mesh, MESH_NOW, self, m->id));
+            mesh_lacks_link(mesh, MESH_NOW, m->id, self) || mesh_lacks_link(mesh, MESH_NOW, self, m->id));
 }
 
 static bool awaits_members(const struct server *s, const struct node_health *health)

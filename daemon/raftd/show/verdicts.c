@@ -8,7 +8,7 @@
 /* In a reason, @ is the member, $ the leader, # the application, and % the time that is left. */
 static const struct {
     const char *word, *reason;
-} texts[VOTER_VERDICTS] = {
+} verdict_texts[VOTER_VERDICTS] = {
     [VOTER_LACKS] = {"lacks", "@ lacks #"},
     [VOTER_SUSPECT] = {"suspect", "@ is suspect after a loss of #" RESTART_THERE},
     [VOTER_UNPRIVILEGED] = {"no_rights", "the instance of # on @ is that of an unprivileged user"},
@@ -59,7 +59,7 @@ static void put_leader(const struct report_members *all, struct buf *out)
     const struct application_table *t = all->applications;
 
     for (const struct report_member *m = all->rows; m < all->rows + all->count; m++) {
-        if (table_place_of(t, m->id) == t->leader) {
+        if (table_index_of(t, m->id) == t->leader) {
             buf_put_str(out, m->label.text);
         }
     }
@@ -68,7 +68,7 @@ static void put_leader(const struct report_members *all, struct buf *out)
 bool verdict_put_reason(const struct report_members *all, const struct report_member *m,
                         struct buf *out)
 {
-    const char *reason = texts[m->verdict.verdict].reason;
+    const char *reason = verdict_texts[m->verdict.verdict].reason;
 
     for (const char *c = reason; c && *c; c++) {
         if (*c == '@') {

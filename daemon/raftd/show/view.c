@@ -19,7 +19,7 @@ struct member_info {
     uint16_t protocol;
 };
 
-static struct member_info words_of(const struct server *s, raft_id id)
+static struct member_info member_info_of(const struct server *s, raft_id id)
 {
     if (id == s->config->node_id) {
         return (struct member_info){s->config->uri, RAFTD_VERSION, PEER_PROTOCOL_MAX};
@@ -35,14 +35,14 @@ struct report_leader show_leader(const struct server *s, const struct node_publi
         membership_find(raft_membership(node_raft(s->node)), p->leader);
 
     return (struct report_leader){.address = member ? member->address : "",
-                                  .uri = p->leader ? words_of(s, p->leader).uri : "",
+                                  .uri = p->leader ? member_info_of(s, p->leader).uri : "",
                                   .name = node_member_name(s->node, p->leader),
                                   .label = node_label(s->node, p->leader)};
 }
 
 /* ---- Members ---- */
 
-static void view_progress(const struct server *s, struct report_member *out)
+static void collect_progress(const struct server *s, struct report_member *out)
 {
     struct raft_peer_view peer;
 
@@ -62,7 +62,7 @@ static void view_progress(const struct server *s, struct report_member *out)
     }
 }
 
-static void view_health(const struct node_health *health, struct report_member *out)
+static void collect_health(const struct node_health *health, struct report_member *out)
 {
     for (uint32_t i = 0; i < health->count; i++) {
         const struct node_member_health *row = &health->members[i];
@@ -76,21 +76,21 @@ static void view_health(const struct node_health *health, struct report_member *
     }
 }
 
-static void view_links(const struct mesh *mesh, struct report_member *out)
+static void collect_links(const struct mesh *mesh, struct report_member *out)
 {
     raft_id *next = out->cannot_reach;
 
     for (uint32_t i = 0; i < mesh->count; i++) {
-        if (mesh_lacks(mesh, MESH_LASTING, out->id, mesh->ids[i])) {
+        if (mesh_lacks_link(mesh, MESH_LASTING, out->id, mesh->ids[i])) {
             *next++ = mesh->ids[i];
         }
     }
 }
 
-static void view_member(const struct server *s, const struct raft_member *member,
+static void collect_member(const struct server *s, const struct raft_member *member,
                         const struct node_health *health, struct report_member *out)
 {
-    struct member_info words = words_of(s, member->id);
+    struct member_info info = member_info_of(s, member->id);
     bool is_self = member->id == s->config->node_id;
     static const struct uuid no_store;
     bool invited = membership_is_invitation(&member->store);
@@ -103,21 +103,21 @@ static void view_member(const struct server *s, const struct raft_member *member
                                   .label = node_label(s->node, member->id),
                                   .site = node_member_site(s->node, member->id),
                                   .address = member->address,
-                                  .uri = words.uri,
-                                  .version = words.version,
-                                  .protocol = words.protocol,
+                                  .uri = info.uri,
+                                  .version = info.version,
+                                  .protocol = info.protocol,
                                   .invited = invited,
                                   .host = node_member_host(s->node, member->id),
                                   .verdict = node_member_verdict(s->node, member->id),
                                   .tls = node_member_tls(s->node, member->id),
                                   .store = invited ? no_store : member->store,
                                   .connected = is_self || net_is_connected(s->net, member->id)};
-    view_progress(s, out);
+    collect_progress(s, out);
     if (!node_is_removed(s->node)) { /* the members refuse a removed node, so it cannot know */
-        view_health(health, out);
+        collect_health(health, out);
     }
     if (!out->connected) {
-        (void)snprintf(out->trouble, sizeof out->trouble, "%s", net_trouble(s->net, member->id));
+        (void)snprintf(out->trouble, sizeof out->trouble, "%s", net_link_error(s->net, member->id));
     }
 }
 
@@ -146,12 +146,12 @@ void show_members(const struct server *s, struct report_members *out)
     out->applications = node_applications(s->node);
     node_former_members(s->node, &out->former);
     for (uint32_t i = 0; i < m->members_count; i++) {
-        view_member(s, &m->members[i], &health, &out->rows[i]);
-        view_links(&links.mesh, &out->rows[i]);
+        collect_member(s, &m->members[i], &health, &out->rows[i]);
+        collect_links(&links.mesh, &out->rows[i]);
     }
 }
 
-void show_steady(struct node_public *p)
+void show_clear_volatile_fields(struct node_public *p)
 {
     p->lease_remaining_ms = 0;
     p->contact_ms = 0;
@@ -205,7 +205,7 @@ static uint64_t open_descriptors(mono_ms now, mono_ms *until)
 
 /* Fills in the process's resident memory and number of open files. The values are cached, because
  * every local user may ask at any rate. */
-static void view_process(mono_ms now, struct report_status *out)
+static void collect_process(mono_ms now, struct report_status *out)
 {
     static uint64_t rss_bytes, fds, until; /* shared by all servers of the process */
 
@@ -220,7 +220,7 @@ static void view_process(mono_ms now, struct report_status *out)
 
 /* ---- Certificates ---- */
 
-struct report_date show_date(int64_t seconds)
+struct report_date show_format_date(int64_t seconds)
 {
     struct report_date date;
     time_t t = (time_t)seconds;
@@ -248,21 +248,21 @@ void show_certs(const struct server *s, struct report_tls *out)
         out->cert_left_s = times.cert_until - now;
         out->ca_until_s = times.ca_until;
         out->ca_left_s = times.ca_until - now;
-        out->cert_until = show_date(times.cert_until);
-        out->ca_until = show_date(times.ca_until);
+        out->cert_until = show_format_date(times.cert_until);
+        out->ca_until = show_format_date(times.ca_until);
     }
 }
 
 /* ---- status ---- */
 
-static void view_disk(const struct server *s, struct report_status *out)
+static void collect_disk(const struct server *s, struct report_status *out)
 {
     struct store_stats stats;
     struct store_space space;
 
     store_stats_get(s->store, &stats);
     store_space_get(s->store, &space);
-    out->disk_state = peer_disk_text(server_disk(s));
+    out->disk_state = peer_disk_text(server_disk_status(s));
     out->log_commit_p50_us = stats.commit_p50_us;
     out->log_commit_p99_us = stats.commit_p99_us;
     out->free_bytes = stats.free_bytes == UINT64_MAX ? REPORT_UNKNOWN : stats.free_bytes;
@@ -275,7 +275,7 @@ static void view_disk(const struct server *s, struct report_status *out)
 
 /* Appends to p->reason that the storage quota is full, if it is. Only `status` shows this reason,
  * because it never explains a refused claim. */
-static void view_quota(const struct server *s, struct node_public *p)
+static void collect_quota(const struct server *s, struct node_public *p)
 {
     struct buf reason = BUF_INIT;
 
@@ -286,7 +286,7 @@ static void view_quota(const struct server *s, struct node_public *p)
     buf_done(&reason);
 }
 
-static void view_data(const struct server *s, const struct lock_scan *scan,
+static void collect_data(const struct server *s, const struct lock_scan *scan,
                       struct report_status *out)
 {
     const struct state *state = node_state(s->node);
@@ -296,8 +296,8 @@ static void view_data(const struct server *s, const struct lock_scan *scan,
     out->cluster = view.cluster;
     out->commit = view.commit;
     out->applied = state_index(state);
-    out->last = view.last;
-    out->first = view.last ? view.base + 1 : 0; /* above `last` when all entries were trimmed */
+    out->last_index = view.last;
+    out->first_index = view.last ? view.base + 1 : 0; /* above `last` when all entries were trimmed */
     out->revision = state_revision(state);
     out->digest_index = state_index(state);
     out->digest = state_digest(state);
@@ -317,7 +317,7 @@ static void view_data(const struct server *s, const struct lock_scan *scan,
 }
 
 /* Fills out->maintenance if a member is in maintenance. out->members must be filled first. */
-static void view_maintenance(const struct server *s, struct report_status *out)
+static void collect_maintenance(const struct server *s, struct report_status *out)
 {
     struct permit permit;
     const raft_id id = node_in_maintenance(s->node, &permit);
@@ -339,7 +339,7 @@ void show_record_claim(struct server *s, const struct node_public *p)
     }
 }
 
-static void view_groups(const struct server *s, struct report_status *out)
+static void collect_groups(const struct server *s, struct report_status *out)
 {
     const struct config_list *list = &s->config->api_lease_cgroups;
 
@@ -349,11 +349,11 @@ static void view_groups(const struct server *s, struct report_status *out)
         out->groups[out->groups_count] =
             (struct report_cgroup){.path = path,
                                   .leases = owners_leases(s->owners, path),
-                                  .trouble = server_groups_trouble(s->config, s->owners, path)};
+                                  .trouble = server_cgroups_trouble(s->config, s->owners, path)};
     }
 }
 
-static void view_addresses(const struct config_list *listen, const char **out)
+static void collect_addresses(const struct config_list *listen, const char **out)
 {
     static_assert((int)CONFIG_LIST_MAX <= (int)REPORT_LISTEN_MAX, "the list fits");
     for (uint32_t i = 0; i < listen->count; i++) {
@@ -361,21 +361,21 @@ static void view_addresses(const struct config_list *listen, const char **out)
     }
 }
 
-static struct report_limit view_limit(const struct client_limit *l, mono_ms now)
+static struct report_limit collect_limit(const struct client_limit *l, mono_ms now)
 {
     return (struct report_limit){l->name, l->advice, l->value, now < l->reached_until};
 }
 
-static void view_limits(const struct server *s, struct report_status *out)
+static void collect_limits(const struct server *s, struct report_status *out)
 {
     static_assert((int)LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
     static_assert((int)ADMIN_LIMITS <= (int)REPORT_LIMITS_MAX, "they fit");
     for (uint32_t i = 0; i < LIMITS; i++) {
-        out->limits[out->limits_count++] = view_limit(&api_limits(s->api)[i], s->now);
+        out->api_limits[out->api_limits_count++] = collect_limit(&api_limits(s->api)[i], s->now);
     }
     for (uint32_t i = 0; i < ADMIN_LIMITS; i++) {
         out->admin_limits[out->admin_limits_count++] =
-            view_limit(&admin_limits(s->admin)[i], s->now);
+            collect_limit(&admin_limits(s->admin)[i], s->now);
     }
     out->admin_connections = admin_connections(s->admin);
 }
@@ -390,7 +390,7 @@ void show_status(struct server *s, bool shows_locks, struct report_status *out)
                                   .name = s->config->node_name,
                                   .address = node_address(s->node),
                                   .uri = s->config->uri,
-                                  .listen = s->bound,
+                                  .listen = s->bound_address,
                                   .only_local = s->only_local,
                                   .drained = s->calls.is_drained,
                                   .config_known = s->file.state != SERVER_FILE_UNKNOWN,
@@ -399,20 +399,20 @@ void show_status(struct server *s, bool shows_locks, struct report_status *out)
                                   .store = s->info.store,
                                   .disk_format = s->info.format,
                                   .uptime_ms = s->now - s->ready_at};
-    view_limits(s, out);
-    view_process(s->now, out);
-    view_addresses(&s->config->http_listen, out->http);
-    view_addresses(&s->config->api_listen, out->api);
-    view_addresses(&s->config->dns_listen, out->dns);
+    collect_limits(s, out);
+    collect_process(s->now, out);
+    collect_addresses(&s->config->http_listen, out->http);
+    collect_addresses(&s->config->api_listen, out->api);
+    collect_addresses(&s->config->dns_listen, out->dns);
     config_api_url(s->config, out->address, out->api_url, sizeof out->api_url);
     node_public_get(s->node, s->now, &out->public);
     out->leader = show_leader(s, &out->public);
     show_members(s, &out->members);
-    view_disk(s, out);
-    view_quota(s, &out->public);
-    view_data(s, &locks, out);
-    view_maintenance(s, out);
-    view_groups(s, out);
+    collect_disk(s, out);
+    collect_quota(s, &out->public);
+    collect_data(s, &locks, out);
+    collect_maintenance(s, out);
+    collect_groups(s, out);
     show_certs(s, &out->tls);
     show_applications(s, out);
     show_problems(s, &locks, shows_locks, out);

@@ -18,7 +18,7 @@ static const char *reason_or(const struct node_public *p, const char *otherwise)
 
 /* Runs the readiness checks, and sets `why` to the reason for each that fails, or to NULL. Returns
  * the index of the first failed check, or CHECKS if the node is ready. */
-static size_t check(const struct server *s, const struct node_public *p, const char *why[CHECKS])
+static size_t run_ready_checks(const struct server *s, const struct node_public *p, const char *why[CHECKS])
 {
     size_t first = 0;
 
@@ -48,7 +48,7 @@ bool show_ready(void *server, bool verbose, struct buf *out)
     const char *why[CHECKS];
 
     node_public_get(s->node, s->now, &p);
-    size_t failed = check(s, &p, why);
+    size_t failed = run_ready_checks(s, &p, why);
     if (failed < CHECKS) {
         buf_printf(out, "not ready: %s: %s\n", names[failed], why[failed]);
     } else {
@@ -113,7 +113,7 @@ static uint32_t leader_hash(const struct node_public *p, const struct report_htt
     const struct node_public shared = {.leader = p->leader, .fence = p->fence};
     struct buf text = BUF_INIT;
 
-    report_web(&text, &shared,
+    report_put_http_leader(&text, &shared,
                &(struct report_http_leader){.cluster = web->cluster, .leader = web->leader});
     const uint64_t hash = hash64(0, text.data, text.size);
     buf_done(&text);
@@ -127,10 +127,10 @@ static uint64_t etag_of(const struct server *s, const struct node_public *p,
                         const struct report_http_leader *web)
 {
     static_assert(NODE_REMOVED < 16, "the state has four bits");
-    const bool lacks_quorum = web->word == no_quorum;
+    const bool lacks_quorum = web->no_leader_reason == no_quorum;
     struct node_public steady = *p;
 
-    show_steady(&steady);
+    show_clear_volatile_fields(&steady);
     const uint64_t own_state =
         p->term << 6 | (uint64_t)steady.state << 2 | (uint64_t)lacks_quorum << 1 | p->is_leader;
     return monitor_etag(leader_hash(p, web), (uint16_t)s->config->node_id, (uint16_t)own_state);
@@ -143,12 +143,12 @@ static void read_leader_state(const struct server *s, struct node_public *p, str
     node_public_get(s->node, s->now, p);
     raft_view_get(node_raft(s->node), &view);
     *web = (struct report_http_leader){
-        .cluster = view.cluster, .self = s->config->node_id, .word = no_leader_word(s, p)};
+        .cluster = view.cluster, .self = s->config->node_id, .no_leader_reason = no_leader_word(s, p)};
     web->leader = show_leader(s, p);
     web->etag = etag_of(s, p, web);
 }
 
-static void state(void *server, struct monitor_state *out)
+static void get_monitor_state(void *server, struct monitor_state *out)
 {
     const struct server *s = server;
     struct node_public p;
@@ -161,7 +161,7 @@ static void state(void *server, struct monitor_state *out)
                                .is_known = p.leader != 0,
                                .is_leader = p.is_leader,
                                .is_follower = p.state == NODE_FOLLOWER || p.state == NODE_LEARNER,
-                               .is_ready = check(s, &p, why) == CHECKS};
+                               .is_ready = run_ready_checks(s, &p, why) == CHECKS};
 }
 
 static void put_leader(void *server, struct buf *out)
@@ -171,7 +171,7 @@ static void put_leader(void *server, struct buf *out)
 
     read_leader_state(server, &p, &web);
     show_record_claim(server, &p);
-    report_web(out, &p, &web);
+    report_put_http_leader(out, &p, &web);
 }
 
 static void put_health(void *server, bool claim, struct buf *out)
@@ -279,10 +279,10 @@ static void end_sidecar(void *server, void *sidecar)
     mem_free(sidecar);
 }
 
-struct monitor_ops show_web_ops(struct server *s)
+struct monitor_ops show_http_ops(struct server *s)
 {
     return (struct monitor_ops){.server = s,
-                                .state = state,
+                                .state = get_monitor_state,
                                 .begin_sidecar = begin_sidecar,
                                 .end_sidecar = end_sidecar,
                                 .put_leader = put_leader,

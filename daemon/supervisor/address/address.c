@@ -28,7 +28,7 @@ enum {
 static const char *why_down(struct address *a)
 {
     struct net_interface link = {0};
-    int code = netlink_link(*a->put_on, a->link.name, &link);
+    int code = netlink_get_link(*a->added_on_index, a->link.name, &link);
     const char *state = link.is_up ? "has no carrier" : "is down";
 
     a->is_moved |= code == 0 && (memcmp(link.mac, a->link.mac, sizeof link.mac) != 0 ||
@@ -44,11 +44,11 @@ static const char *why_down(struct address *a)
 
 /* Finds the interface and the prefix length for the address. Returns 0, or an error. After the
  * first success, the interface's name and the prefix length no longer change. */
-static int find(struct address *a, struct ctl_error *e)
+static int find_interface(struct address *a, struct ctl_error *e)
 {
     struct cidr whole = a->cidr;
     struct net_interface link;
-    const int code = host_find(a->interface, &whole, &link, e);
+    const int code = host_find_interface(a->interface, &whole, &link, e);
 
     if (code == 0) {
         a->cidr = whole;
@@ -71,7 +71,7 @@ static bool has_own_places(const struct address *a)
 static struct fitness evaluate_fitness(struct resource *r, struct resource_context *c)
 {
     struct address *a = r->self;
-    const bool fails = find(a, &r->error) ||
+    const bool fails = find_interface(a, &r->error) ||
                        (has_own_places(a) && filter_check(&a->filter, a->link.index, &r->error));
     const char *why = fails ? r->error.message : why_down(a);
 
@@ -81,18 +81,18 @@ static struct fitness evaluate_fitness(struct resource *r, struct resource_conte
 
 /* ---- Putting and removing ---- */
 
-static int take_off(struct address *a)
+static int remove_address(struct address *a)
 {
-    int code = *a->put_on ? netlink_remove(&a->cidr, *a->put_on) : 0;
+    int code = *a->added_on_index ? netlink_remove(&a->cidr, *a->added_on_index) : 0;
 
-    if (*a->put_on && a->cidr.family == AF_INET) { /* it may have the host's own source */
-        netlink_remove_route(&a->cidr, *a->put_on);
+    if (*a->added_on_index && a->cidr.family == AF_INET) { /* it may have the host's own source */
+        netlink_remove_route(&a->cidr, *a->added_on_index);
     }
-    if (code == 0 && *a->put_on && a->filter.handle) {
-        filter_remove(&a->filter, *a->put_on);
+    if (code == 0 && *a->added_on_index && a->filter.handle) {
+        filter_remove(&a->filter, *a->added_on_index);
     }
     a->lifetime.put_at = 0;
-    *a->put_on = code ? *a->put_on : 0;
+    *a->added_on_index = code ? *a->added_on_index : 0;
     return code;
 }
 
@@ -111,47 +111,47 @@ static void announce_address(struct address *a, uint64_t by)
 /* Prepares the interface after the address was newly added. Returns 0, or -errno. The first address
  * of a subnet needs a route (IPv6) or promote_secondaries (IPv4). If the host's addresses cannot be
  * listed, the address counts as the first. */
-static int settle_in(struct address *a)
+static int prepare_interface(struct address *a)
 {
     struct address_scan s = {0};
-    bool has_company =
+    bool has_own_address =
         netlink_scan_addresses(&a->cidr, a->link.index, &s) == 0 && s.subnet_prefix == a->cidr.prefix;
-    bool is_first = !has_company && !cidr_is_single(&a->source.form);
+    bool is_first = !has_own_address && !cidr_is_single(&a->source.form);
 
     a->needs_route = is_first && a->cidr.family == AF_INET6;
     return is_first && a->cidr.family == AF_INET
                ? netlink_keep_secondaries(a->link.index)
-               : source_settle(&a->source, &a->cidr, a->link.index);
+               : source_remove_other_form(&a->source, &a->cidr, a->link.index);
 }
 
 /* Adds the address or restarts its lifetime, and announces it if that is due. Returns 0, or -errno.
  * The first request fails if the address is already there, which shows whether it is new. */
-static int put(struct address *a, uint64_t ends_at)
+static int put_address(struct address *a, uint64_t ends_at)
 {
     const struct cidr *c = source_choose(&a->source, &a->cidr, a->link.index);
     uint64_t now = mono_now_ms(), by = lifetime_put_by(&a->lifetime, ends_at);
     uint32_t index = a->link.index, seconds = a->lifetime.seconds;
 
-    *a->put_on = index;
-    int code = netlink_put(c, a->label, index, seconds, false, by);
+    *a->added_on_index = index;
+    int code = netlink_put_address(c, a->label, index, seconds, false, by);
     bool is_new = code == 0;
     if (code == -EEXIST) {
-        code = netlink_put(c, a->label, index, seconds, true, by);
+        code = netlink_put_address(c, a->label, index, seconds, true, by);
     }
     if (code == 0 && mono_now_ms() >= by + LIFETIME_PUT_MS) { /* the lifetime may end too late */
-        (void)take_off(a);
+        (void)remove_address(a);
         return -ETIME;
     }
     if (code == 0 && is_new) {
         a->is_repaired |= a->was_put && a->source.is_missing;
         a->was_put = true;
-        code = settle_in(a);
+        code = prepare_interface(a);
     }
     if (code == 0) {
         code = a->needs_route ? netlink_put_route(c, c, index, seconds)
                               : source_route(&a->source, &a->cidr, index);
     }
-    if (code == 0 && lifetime_put(&a->lifetime, is_new || a->down_since || a->is_moved, now)) {
+    if (code == 0 && lifetime_record_put(&a->lifetime, is_new || a->down_since || a->is_moved, now)) {
         a->is_moved = false;
         announce_address(a, by);
     }
@@ -163,11 +163,11 @@ static int put(struct address *a, uint64_t ends_at)
  * may have removed the filter. */
 static int put_filtered(struct address *a, uint64_t ends_at, struct ctl_error *e)
 {
-    *a->put_on = a->link.index;
+    *a->added_on_index = a->link.index;
     if (a->filter.times && filter_attach(&a->filter, a->link.index, !a->lifetime.put_at, e)) {
         return e->code;
     }
-    const int code = put(a, ends_at);
+    const int code = put_address(a, ends_at);
     if (code) {
         (void)ctl_fail(e, -RD_EINVALID, "cannot add %s to %s: %s", cidr_text(&a->cidr).text,
                        a->link.name, code == -ETIME ? "the lease ends too soon" : err_text(code));
@@ -184,7 +184,7 @@ static void renew(struct resource *r, struct resource_context *c)
 
     if (a->filter.times) {
         a->lifetime.margin_ms = deadline_margin_ms(d);
-        filter_set(&a->filter, deadline_kill_at(d), lifetime_gone_by(&a->lifetime, d->ends_at));
+        filter_set_period(&a->filter, deadline_kill_at(d), lifetime_gone_by(&a->lifetime, d->ends_at));
     }
 }
 
@@ -266,36 +266,36 @@ static int refresh(struct address *a, uint64_t ends_at, uint64_t now, struct ctl
 
 /* Refreshes or removes a holder's address, as its lifetime and the lease require. The address stays
  * while the program stops, unless the next holder may be starting. */
-static void keep(struct address *a, const struct tenure *t, uint64_t now)
+static void maintain_address(struct address *a, const struct tenure *t, uint64_t now)
 {
     struct resource *r = &a->resource;
     uint64_t ends_at = t->is_replaced ? 0 : t->deadline.ends_at;
     enum lifetime_step step = lifetime_step(&a->lifetime, ends_at, now);
 
     if (step == LIFETIME_REMOVE || t->is_replaced) {
-        (void)take_off(a);
+        (void)remove_address(a);
     } else if (step == LIFETIME_PUT && now >= a->retry_at && refresh(a, ends_at, now, &r->error)) {
         (void)resource_report_error(r, EVENT_FAILED);
     }
     r->due = mono_earlier(mono_later(lifetime_due(&a->lifetime, ends_at, now), a->retry_at),
-                          a->filter.times ? lifetime_removal(&a->lifetime, ends_at) : UINT64_MAX);
+                          a->filter.times ? lifetime_remove_at(&a->lifetime, ends_at) : UINT64_MAX);
 }
 
 /* Removes the address, and reports when it is gone. If the removal fails, it is repeated until the
  * kernel has certainly expired the address. */
 static void make_sure_it_is_gone(struct address *a, uint64_t now)
 {
-    const int code = take_off(a);
+    const int code = remove_address(a);
 
-    a->not_removed = a->not_removed ? a->not_removed : code;
+    a->remove_error = a->remove_error ? a->remove_error : code;
     a->resource.due = now + POLL_MS;
     if (code && now < a->gone_at) {
         return;
     }
-    *a->put_on = 0;
-    if (a->not_removed) {
+    *a->added_on_index = 0;
+    if (a->remove_error) {
         ctl_warn("lock", "could not remove %s from %s at once, so the release has waited: %s",
-                 cidr_text(&a->cidr).text, a->link.name, err_text(a->not_removed));
+                 cidr_text(&a->cidr).text, a->link.name, err_text(a->remove_error));
     }
     (void)resource_report(&a->resource, EVENT_DOWN);
 }
@@ -321,7 +321,7 @@ static void turn(struct resource *r, struct resource_context *c)
     } else if (a->waits_until) {
         try_to_start(a, c);
     } else {
-        keep(a, &c->supervisor->tenure, mono_now_ms());
+        maintain_address(a, &c->supervisor->tenure, mono_now_ms());
     }
     if (a->is_repaired) {
         report_repair(a, c);
@@ -333,7 +333,7 @@ static void stop(struct resource *r, struct resource_context *c)
     struct address *a = r->self;
 
     (void)c;
-    a->not_removed = 0;
+    a->remove_error = 0;
     a->gone_at = mono_after(mono_now_ms(), lifetime_linger_ms(&a->lifetime));
     make_sure_it_is_gone(a, mono_now_ms());
 }
@@ -344,7 +344,7 @@ static int parse(struct address *a, const char *text, struct ctl_error *e)
 {
     struct address_option s;
 
-    if (spelling_read(text, &s, e)) {
+    if (address_option_parse(text, &s, e)) {
         return e->code;
     }
     a->cidr = s.cidr;
@@ -367,7 +367,7 @@ static int open_sockets(struct addresses *all, struct address *a, struct ctl_err
 {
     int *shared = &all->announcers[a->cidr.family == AF_INET6];
 
-    a->announcer = *shared = *shared < 0 ? host_open(&a->cidr, a->filter.handle, e) : *shared;
+    a->announcer = *shared = *shared < 0 ? host_open_announcer(&a->cidr, a->filter.handle, e) : *shared;
     if (a->announcer < 0) {
         return a->announcer;
     }
@@ -403,18 +403,18 @@ static int open_one(struct addresses *all, struct address *a, const struct invoc
                             cidr_text(&a->cidr).text);
         }
     }
-    code = code ? code : find(a, e);
+    code = code ? code : find_interface(a, e);
     /* the clean-up record has the TTL as raftd has raised it */
     if (is_short || inv->set[OPT_CLEAN_UP]) {
         filter_init(&a->filter, &a->cidr);
     }
     if (inv->set[OPT_CLEAN_UP]) {
-        *a->put_on = code ? 0 : a->link.index;
+        *a->added_on_index = code ? 0 : a->link.index;
         return 0;
     }
-    a->is_borrowed = inv->set[OPT_DRY_RUN] && code == -RD_ENOT_READY &&
-                     host_has_borrowed(a->interface, &a->cidr, &a->link);
-    code = a->is_borrowed ? 0 : code;
+    a->is_from_keepalived = inv->set[OPT_DRY_RUN] && code == -RD_ENOT_READY &&
+                     host_has_keepalived_address(a->interface, &a->cidr, &a->link);
+    code = a->is_from_keepalived ? 0 : code;
     if (inv->set[OPT_DRY_RUN] && is_short && code == 0) {
         return check_filter(a, e);
     }
@@ -442,13 +442,13 @@ int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t
         (void)ctl_fail(e, -RD_EINVALID,
                        "--force does not work with a TTL below 3s, because a new holder then has "
                        "to look for the previous one. Leave it out, or use --ttl 3s or more");
-        return lock_file_blame(inv, inv->line[OPT_FORCE], e);
+        return lock_file_locate_error(inv, inv->line[OPT_FORCE], e);
     }
     uint32_t *shared = mmap(NULL, OPTION_VALUES_MAX * sizeof *shared, PROT_READ | PROT_WRITE,
                             MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared == MAP_FAILED) {
         (void)ctl_fail(e, -RD_EINVALID, "--address: %s", err_text(-ENOMEM));
-        return host_refuse(-ENOMEM, e);
+        return host_set_exit_status(-ENOMEM, e);
     }
     all->probe = (struct resource){.kind = &others_probe, .self = all};
     all->announcers[0] = all->announcers[1] = -1;
@@ -459,13 +459,13 @@ int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t
                               .lifetime = lifetime_of(ttl_ms),
                               .interface = inv->text[OPT_INTERFACE],
                               .previous = all->count ? a - 1 : NULL,
-                              .put_on = &shared[all->count]};
+                              .added_on_index = &shared[all->count]};
         a->resource.traits.linger_ms = lifetime_linger_ms(&a->lifetime);
         if (open_one(all, a, inv, ttl_is_short(ttl_ms), e)) {
-            return lock_file_blame(inv, inv->addresses.line[all->count], e);
+            return lock_file_locate_error(inv, inv->addresses.line[all->count], e);
         }
     }
     const bool probes =
         addresses_are_probed(inv) && !inv->set[OPT_DRY_RUN] && !inv->set[OPT_CLEAN_UP];
-    return probes && others_open(all, e) ? lock_file_blame(inv, inv->addresses.line[0], e) : 0;
+    return probes && others_open(all, e) ? lock_file_locate_error(inv, inv->addresses.line[0], e) : 0;
 }

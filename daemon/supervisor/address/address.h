@@ -13,7 +13,7 @@
 
 struct address {
     struct resource resource;
-    bool is_borrowed; /* only with --dry-run: see host_has_borrowed() */
+    bool is_from_keepalived; /* only with --dry-run: see host_has_keepalived_address() */
     struct cidr cidr;
     char label[IFNAMSIZ]; /* "" if there is no label */
     struct source_selection source;
@@ -26,7 +26,7 @@ struct address {
     struct probe_round probe_round;
     /* The index of the interface that may have the address, or 0. The guardians share this
      * memory. */
-    volatile uint32_t *put_on;
+    volatile uint32_t *added_on_index;
     bool needs_route;
     bool was_put;     /* the address was put under this claim */
     bool is_repaired; /* the address was added again, which is not reported yet */
@@ -36,7 +36,7 @@ struct address {
     uint64_t retry_at;
     uint64_t waits_until; /* until when to wait for a killed holder's address to expire; or 0 */
     uint64_t gone_at;     /* the kernel has removed the address by then; 0 unless stopping */
-    int not_removed;      /* the error of the first removal */
+    int remove_error;      /* the error of the first removal */
     char why_down[128];
 };
 

@@ -42,10 +42,10 @@ static int send_arp(int fd, const struct cidr *c, const struct net_interface *li
 
     memset(all.sll_addr, 0xff, ETH_ALEN);
     memcpy(arp.arp_spa, c->bytes, sizeof arp.arp_spa);
-    const int code = timely_send(fd, &message, by);
+    const int code = send_before_deadline(fd, &message, by);
     arp.arp_op = htons(ARPOP_REPLY);
     memcpy(arp.arp_tha, link->mac, ETH_ALEN);
-    return code ? code : timely_send(fd, &message, by);
+    return code ? code : send_before_deadline(fd, &message, by);
 }
 
 /* Sends an unsolicited IPv6 neighbor advertisement. Its source is the address itself, because the
@@ -84,12 +84,12 @@ static int send_advertisement(int fd, const struct cidr *c, const struct net_int
     control.head.cmsg_level = IPPROTO_IPV6;
     control.head.cmsg_type = IPV6_PKTINFO;
     memcpy(control.bytes + CMSG_LEN(0), &source, sizeof source);
-    return timely_send(fd, &message, by);
+    return send_before_deadline(fd, &message, by);
 }
 
 int announce(int fd, const struct cidr *c, const struct net_interface *link, bool is_router, uint64_t by)
 {
-    if (!link->has_neighbours) {
+    if (!link->is_ethernet) {
         return 0;
     }
     return c->family == AF_INET ? send_arp(fd, c, link, by)

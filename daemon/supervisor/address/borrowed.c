@@ -73,7 +73,7 @@ static bool has_older(const struct ifaddrs *all, const struct ifaddrs *own, int 
     return false;
 }
 
-bool borrowed_is_likely(const struct cidr *c)
+bool address_is_from_keepalived(const struct cidr *c)
 {
     struct ifaddrs *all = NULL;
     bool is_added = false;

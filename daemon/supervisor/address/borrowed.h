@@ -8,6 +8,6 @@
 /* Returns true if keepalived or a similar program has probably added this address of the host. The
  * kernel does not record that, so this guesses: true if keepalived runs, or if the interface has an
  * older address of the same family. */
-bool borrowed_is_likely(const struct cidr *c);
+bool address_is_from_keepalived(const struct cidr *c);
 
 #endif

@@ -41,7 +41,7 @@ struct cidr_text cidr_text(const struct cidr *c)
     return out;
 }
 
-struct cidr cidr_alone(const struct cidr *c)
+struct cidr cidr_with_full_prefix(const struct cidr *c)
 {
     struct cidr alone = *c;
 

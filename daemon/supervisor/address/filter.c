@@ -135,14 +135,14 @@ static bool drops_a_packet(const struct filter *f, const struct cidr *c)
            cidr_size(c));
     do {
         until = mono_now_ms() + TRIAL_MS;
-        filter_set(f, until - TRIAL_MS, until);
+        filter_set_period(f, until - TRIAL_MS, until);
         memset(&attr, 0, sizeof attr);
         attr.test.prog_fd = (uint32_t)f->programs[EGRESS];
         attr.test.data_in = (uintptr_t)frame;
         attr.test.data_size_in = sizeof frame;
         (void)bpf(BPF_PROG_TEST_RUN, &attr);
     } while (mono_now_ms() >= until);
-    filter_set(f, 0, 0);
+    filter_set_period(f, 0, 0);
     return attr.test.retval == TC_ACT_SHOT;
 }
 
@@ -173,7 +173,7 @@ int filter_load(struct filter *f, struct ctl_error *e)
 
 /* Sets the period in which the filter drops packets. The end is written first, so that the silence
  * does not end early if the process is killed between the two writes. */
-void filter_set(const struct filter *f, uint64_t from, uint64_t until)
+void filter_set_period(const struct filter *f, uint64_t from, uint64_t until)
 {
     f->times[UNTIL] = until * 1000000;
     f->times[FROM] = from * 1000000;
@@ -201,7 +201,7 @@ static int attach(const struct filter *f, const struct sending_interface *to, en
         return netlink_may_put_filter(at);
     }
     const int first = netlink_put_filter(at, f->programs[d], how == REPLACE || d == INGRESS);
-    const int code = first == -EEXIST || to->has_ingress ? 0 : netlink_put_hook(to->index);
+    const int code = first == -EEXIST || to->has_ingress ? 0 : netlink_add_clsact(to->index);
 
     if (code) {
         netlink_remove_filter(at);
@@ -221,28 +221,28 @@ static bool needs_egress(const struct filter *f, const struct sending_interface 
 
 /* Returns true if the interface needs the filter. For a link-local address only its own interface
  * does, because Linux answers for it only there. */
-static bool concerns(const struct filter *f, const struct sending_interface *to, uint32_t own)
+static bool needs_filter(const struct filter *f, const struct sending_interface *to, uint32_t own)
 {
     return to->index == own || !cidr_is_link_local(&f->address);
 }
 
-static int cover(const struct filter *f, uint32_t own, enum action how, struct ctl_error *e)
+static int attach_to_all(const struct filter *f, uint32_t own, enum action how, struct ctl_error *e)
 {
     struct interface_list all = {.own = own};
     struct net_interface link = {0};
     bool has_gap = false;
-    int code = netlink_links(&all);
+    int code = netlink_list_links(&all);
 
     for (enum direction d = EGRESS; d <= (has_gap ? INGRESS : EGRESS); d++) {
         for (uint32_t i = 0; code == 0 && i < all.count; i++) {
             const struct sending_interface *to = &all.items[i];
 
-            code = concerns(f, to, own) && (d == EGRESS || to->is_up) ? attach(f, to, d, how) : 0;
+            code = needs_filter(f, to, own) && (d == EGRESS || to->is_up) ? attach(f, to, d, how) : 0;
             if (code == -EINVAL && d == EGRESS && !needs_egress(f, to, own)) {
                 has_gap |= to->is_up;
                 code = 0;
             }
-            code = code && netlink_link(to->index, NULL, &link) != -ENODEV ? code : 0;
+            code = code && netlink_get_link(to->index, NULL, &link) != -ENODEV ? code : 0;
         }
     }
     mem_free(all.items);
@@ -260,12 +260,12 @@ static int cover(const struct filter *f, uint32_t own, enum action how, struct c
 
 int filter_check(const struct filter *f, uint32_t own, struct ctl_error *e)
 {
-    return cover(f, own, CHECK, e);
+    return attach_to_all(f, own, CHECK, e);
 }
 
 int filter_attach(const struct filter *f, uint32_t own, bool replaces, struct ctl_error *e)
 {
-    return cover(f, own, replaces ? REPLACE : ATTACH, e);
+    return attach_to_all(f, own, replaces ? REPLACE : ATTACH, e);
 }
 
 /* Attaches and removes a trial filter. Returns 0, or an error. The trial has a handle of its own,
@@ -275,7 +275,7 @@ int filter_try(const struct filter *f, uint32_t own, struct ctl_error *e)
     struct filter trial = *f;
 
     trial.handle = (uint32_t)getpid() | 1U << 30U;
-    const int code = cover(&trial, own, REPLACE, e);
+    const int code = attach_to_all(&trial, own, REPLACE, e);
     filter_remove(&trial, own);
     return code;
 }
@@ -284,9 +284,9 @@ void filter_remove(const struct filter *f, uint32_t own)
 {
     struct interface_list all = {.own = own};
 
-    (void)netlink_links(&all);
+    (void)netlink_list_links(&all);
     for (uint32_t i = 0; i < all.count; i++) {
-        for (enum direction d = EGRESS; d <= INGRESS && concerns(f, &all.items[i], own); d++) {
+        for (enum direction d = EGRESS; d <= INGRESS && needs_filter(f, &all.items[i], own); d++) {
             netlink_remove_filter((struct filter_place){all.items[i].index, d, f->handle});
         }
     }

@@ -28,7 +28,7 @@ int filter_check(const struct filter *f, uint32_t own, struct ctl_error *e);
 /* Attaches and removes a trial filter, which also reveals a missing kernel module. */
 int filter_try(const struct filter *f, uint32_t own, struct ctl_error *e);
 /* Sets the period in which the filter drops the address's packets, on mono_now_ms()'s clock. */
-void filter_set(const struct filter *f, uint64_t from, uint64_t until);
+void filter_set_period(const struct filter *f, uint64_t from, uint64_t until);
 /* Attaches the filter to each interface that lacks it. `own` is the index of the address's
  * interface. With `replaces`, it also replaces a filter that an earlier process has left. */
 int filter_attach(const struct filter *f, uint32_t own, bool replaces, struct ctl_error *e);

@@ -29,12 +29,12 @@ bool host_ipv6_has(const struct net_interface *link, const char *name)
 
 /* ---- The address and its interface ---- */
 
-int host_refuse(int code, struct ctl_error *e)
+int host_set_exit_status(int code, struct ctl_error *e)
 {
-    const bool may_pass = code == -ENOMEM || code == -ENOBUFS || code == -ENFILE ||
+    const bool is_transient = code == -ENOMEM || code == -ENOBUFS || code == -ENFILE ||
                           code == -EMFILE || code == -ENODEV || code == -EINTR;
 
-    e->status = may_pass ? SUPERVISOR_LOST : SUPERVISOR_FAILED;
+    e->status = is_transient ? SUPERVISOR_LOST : SUPERVISOR_FAILED;
     return e->code;
 }
 
@@ -51,13 +51,13 @@ static int refuse_socket(int code, struct ctl_error *e)
         code == -EAFNOSUPPORT ? ". If the unit has RestrictAddressFamilies, add AF_NETLINK, "
                                 "and AF_PACKET for IPv4 or AF_INET6 for IPv6"
                               : "");
-    return host_refuse(code, e);
+    return host_set_exit_status(code, e);
 }
 
 static int find_link(const struct cidr *c, const char *interface, struct net_interface *link,
                      struct address_scan *s, struct ctl_error *e)
 {
-    int code = interface ? netlink_link(0, interface, link) : 0;
+    int code = interface ? netlink_get_link(0, interface, link) : 0;
 
     if (code == -ENODEV) {
         return ctl_fail(e, strlen(interface) < IFNAMSIZ ? -RD_ENOT_READY : -RD_EINVALID,
@@ -75,7 +75,7 @@ static int find_link(const struct cidr *c, const char *interface, struct net_int
                         s->subnet_on ? "several interfaces have" : "no interface has",
                         cidr_text(c).text);
     }
-    code = netlink_link(s->subnet_on && !s->is_ambiguous ? s->subnet_on : s->found_on, NULL, link);
+    code = netlink_get_link(s->subnet_on && !s->is_ambiguous ? s->subnet_on : s->found_on, NULL, link);
     return code ? refuse_socket(code, e) : 0;
 }
 
@@ -87,11 +87,11 @@ static int refuse_address(const struct cidr *c, struct ctl_error *e)
         cidr_text(c).text, c->prefix);
 }
 
-int host_find(const char *interface, struct cidr *c, struct net_interface *link, struct ctl_error *e)
+int host_find_interface(const char *interface, struct cidr *c, struct net_interface *link, struct ctl_error *e)
 {
     struct address_scan s = {0};
     struct net_interface other = {0};
-    const struct cidr given = c->prefix ? *c : cidr_alone(c);
+    const struct cidr given = c->prefix ? *c : cidr_with_full_prefix(c);
 
     if (!cidr_is_for_host(&given)) {
         return refuse_address(&given, e);
@@ -107,7 +107,7 @@ int host_find(const char *interface, struct cidr *c, struct net_interface *link,
         return refuse_address(c, e);
     }
     if (s.found_s > LIFETIME_SECONDS_MAX) {
-        (void)netlink_link(s.found_on, NULL, &other);
+        (void)netlink_get_link(s.found_on, NULL, &other);
         return ctl_fail(e, -RD_ENOT_READY,
                         "--address: %s is configured on %s already, so it cannot move. Choose an "
                         "unused address, remove this one from the host's network configuration, "
@@ -122,21 +122,21 @@ int host_find(const char *interface, struct cidr *c, struct net_interface *link,
     return 0;
 }
 
-bool host_has_borrowed(const char *interface, const struct cidr *c, struct net_interface *link)
+bool host_has_keepalived_address(const char *interface, const struct cidr *c, struct net_interface *link)
 {
     static struct ctl_error ignored; /* too large for the stack */
     struct address_scan s = {0};
     struct cidr copy = *c;
 
     return find_link(&copy, interface, link, &s, &ignored) == 0 &&
-           s.found_s > LIFETIME_SECONDS_MAX && borrowed_is_likely(c);
+           s.found_s > LIFETIME_SECONDS_MAX && address_is_from_keepalived(c);
 }
 
 /* ---- Capabilities ---- */
 
 /* Keeps the programs that raftctl runs from inheriting its network capabilities. Clearing the
  * inheritable set also clears the ambient set. This process keeps the capabilities. */
-static void keep_from_programs(bool has_filter)
+static void drop_inheritable_capabilities(bool has_filter)
 {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {0};
@@ -149,11 +149,11 @@ static void keep_from_programs(bool has_filter)
     }
 }
 
-int host_open(const struct cidr *c, bool has_filter, struct ctl_error *e)
+int host_open_announcer(const struct cidr *c, bool has_filter, struct ctl_error *e)
 {
     int code = netlink_may_change();
     int fd = code ? code : announce_open(c);
 
-    keep_from_programs(has_filter);
+    drop_inheritable_capabilities(has_filter);
     return fd < 0 ? refuse_socket(fd, e) : fd;
 }

@@ -49,7 +49,7 @@ static int exchange(const struct mnl_socket *s, struct request *r)
     struct iovec all = {r->bytes, r->head.nlmsg_len};
     const struct msghdr message = {.msg_iov = &all, .msg_iovlen = 1};
     int fd = mnl_socket_get_fd(s), state = MNL_CB_OK;
-    int code = r->by ? timely_send(fd, &message, r->by) : sendmsg(fd, &message, 0) < 0 ? -errno : 0;
+    int code = r->by ? send_before_deadline(fd, &message, r->by) : sendmsg(fd, &message, 0) < 0 ? -errno : 0;
 
     while (code == 0 && state == MNL_CB_OK) {
         ssize_t size = mnl_socket_recvfrom(s, answer, sizeof answer);
@@ -60,7 +60,7 @@ static int exchange(const struct mnl_socket *s, struct request *r)
     return code;
 }
 
-static int ask(struct request *r)
+static int send_request(struct request *r)
 {
     struct mnl_socket *s = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
 
@@ -90,7 +90,7 @@ static const void *attribute(const struct nlmsghdr *m, size_t header_size, uint1
 
 /* ---- Interfaces ---- */
 
-static int take_link(const struct nlmsghdr *m, void *arg)
+static int parse_link(const struct nlmsghdr *m, void *arg)
 {
     const struct ifinfomsg *info = mnl_nlmsg_get_payload(m);
     const char *name = attribute(m, sizeof *info, IFLA_IFNAME, 1);
@@ -106,15 +106,15 @@ static int take_link(const struct nlmsghdr *m, void *arg)
         memcpy(&out->carrier_changes, changes, sizeof out->carrier_changes);
     }
     if (mac && info->ifi_type == ARPHRD_ETHER) {
-        out->has_neighbours = true;
+        out->is_ethernet = true;
         memcpy(out->mac, mac, ETH_ALEN);
     }
     return MNL_CB_OK;
 }
 
-int netlink_link(uint32_t index, const char *name, struct net_interface *out)
+int netlink_get_link(uint32_t index, const char *name, struct net_interface *out)
 {
-    struct request r = {.take = take_link, .arg = out};
+    struct request r = {.take = parse_link, .arg = out};
     struct ifinfomsg *info = begin(&r, RTM_GETLINK, 0, sizeof *info);
 
     info->ifi_index = (int)index;
@@ -125,10 +125,10 @@ int netlink_link(uint32_t index, const char *name, struct net_interface *out)
         mnl_attr_put_strz(&r.head, IFLA_IFNAME, name);
     }
     mnl_attr_put_u32(&r.head, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
-    return ask(&r);
+    return send_request(&r);
 }
 
-static int take_sender(const struct nlmsghdr *m, void *arg)
+static int parse_sending_interface(const struct nlmsghdr *m, void *arg)
 {
     const struct ifinfomsg *info = mnl_nlmsg_get_payload(m);
     struct interface_list *all = arg;
@@ -149,7 +149,7 @@ static bool is_of_kind(const struct nlmsghdr *m, const char *wanted)
     return kind && strcmp(kind, wanted) == 0;
 }
 
-static int take_qdisc(const struct nlmsghdr *m, void *arg)
+static int parse_qdisc(const struct nlmsghdr *m, void *arg)
 {
     const struct tcmsg *tc = mnl_nlmsg_get_payload(m);
     const struct interface_list *all = arg;
@@ -160,26 +160,26 @@ static int take_qdisc(const struct nlmsghdr *m, void *arg)
     return MNL_CB_OK;
 }
 
-static int ask_for_list(struct request *r)
+static int request_dump(struct request *r)
 {
     int code = -EINTR;
 
     for (int i = 0; i < LIST_ATTEMPTS && code == -EINTR; i++) {
-        code = ask(r);
+        code = send_request(r);
     }
     return code;
 }
 
-int netlink_links(struct interface_list *out)
+int netlink_list_links(struct interface_list *out)
 {
-    struct request links = {.take = take_sender, .arg = out};
-    struct request qdiscs = {.take = take_qdisc, .arg = out};
+    struct request links = {.take = parse_sending_interface, .arg = out};
+    struct request qdiscs = {.take = parse_qdisc, .arg = out};
 
     (void)begin(&links, RTM_GETLINK, NLM_F_DUMP, sizeof(struct ifinfomsg));
     mnl_attr_put_u32(&links.head, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
     (void)begin(&qdiscs, RTM_GETQDISC, NLM_F_DUMP, sizeof(struct tcmsg));
-    const int code = ask_for_list(&links);
-    return code ? code : ask_for_list(&qdiscs);
+    const int code = request_dump(&links);
+    return code ? code : request_dump(&qdiscs);
 }
 
 int netlink_keep_secondaries(uint32_t index)
@@ -198,12 +198,12 @@ int netlink_keep_secondaries(uint32_t index)
     while (depth > 0) {
         mnl_attr_nest_end(&r.head, nests[--depth]);
     }
-    return ask(&r);
+    return send_request(&r);
 }
 
 /* ---- Filters ---- */
 
-int netlink_put_hook(uint32_t index)
+int netlink_add_clsact(uint32_t index)
 {
     struct request r = {0};
     struct tcmsg *tc = begin(&r, RTM_NEWQDISC, NLM_F_CREATE, sizeof *tc);
@@ -211,7 +211,7 @@ int netlink_put_hook(uint32_t index)
     *tc = (struct tcmsg){
         .tcm_ifindex = (int)index, .tcm_handle = TC_H_MAJ(TC_H_CLSACT), .tcm_parent = TC_H_CLSACT};
     mnl_attr_put_strz(&r.head, TCA_KIND, "clsact");
-    return ask(&r);
+    return send_request(&r);
 }
 
 static struct tcmsg *begin_filter(struct request *r, uint16_t type, uint16_t flags,
@@ -228,7 +228,7 @@ static struct tcmsg *begin_filter(struct request *r, uint16_t type, uint16_t fla
     return tc;
 }
 
-static int take_rival(const struct nlmsghdr *m, void *arg)
+static int parse_rival_filter(const struct nlmsghdr *m, void *arg)
 {
     const struct tcmsg *tc = mnl_nlmsg_get_payload(m);
 
@@ -239,11 +239,11 @@ static int take_rival(const struct nlmsghdr *m, void *arg)
 int netlink_may_put_filter(struct filter_place at)
 {
     bool has_rival = false;
-    struct request r = {.take = take_rival, .arg = &has_rival};
+    struct request r = {.take = parse_rival_filter, .arg = &has_rival};
 
     begin_filter(&r, RTM_GETTFILTER, NLM_F_DUMP, at)->tcm_info = FIRST_PRIORITY;
     mnl_attr_put_u32(&r.head, TCA_CHAIN, 0);
-    const int code = ask_for_list(&r);
+    const int code = request_dump(&r);
     return has_rival ? -EINVAL : code;
 }
 
@@ -257,7 +257,7 @@ int netlink_put_filter(struct filter_place at, int program, bool replaces)
     mnl_attr_put_strz(&r.head, TCA_BPF_NAME, "raftctl");
     mnl_attr_put_u32(&r.head, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
     mnl_attr_nest_end(&r.head, options);
-    return ask(&r);
+    return send_request(&r);
 }
 
 void netlink_remove_filter(struct filter_place at)
@@ -265,7 +265,7 @@ void netlink_remove_filter(struct filter_place at)
     struct request r = {0};
 
     (void)begin_filter(&r, RTM_DELTFILTER, 0, at);
-    (void)ask(&r);
+    (void)send_request(&r);
 }
 
 /* ---- The addresses of the host ---- */
@@ -297,7 +297,7 @@ static unsigned nearness(const struct cidr *own, const struct cidr *wanted)
 
 /* Adds one address from the kernel's list to the result of the scan. IFA_LOCAL is preferred,
  * because IFA_ADDRESS may then be the other end of a tunnel. */
-static int take_address(const struct nlmsghdr *m, void *arg)
+static int parse_address(const struct nlmsghdr *m, void *arg)
 {
     const struct address_search *s = arg;
     const struct ifaddrmsg *info = mnl_nlmsg_get_payload(m);
@@ -333,14 +333,14 @@ static int take_address(const struct nlmsghdr *m, void *arg)
 int netlink_scan_addresses(const struct cidr *c, uint32_t index, struct address_scan *out)
 {
     struct address_search search = {c, index, out};
-    struct request r = {.take = take_address, .arg = &search};
+    struct request r = {.take = parse_address, .arg = &search};
     struct ifaddrmsg *info = begin(&r, RTM_GETADDR, NLM_F_DUMP, sizeof *info);
     int code = -EINTR;
 
     info->ifa_family = c->family;
     for (int i = 0; i < LIST_ATTEMPTS && code == -EINTR; i++) {
         *out = (struct address_scan){0};
-        code = ask(&r);
+        code = send_request(&r);
     }
     return code;
 }
@@ -366,14 +366,14 @@ int netlink_may_change(void)
     struct ifaddrmsg *info = begin(&r, RTM_NEWADDR, 0, sizeof *info);
 
     info->ifa_family = AF_INET;
-    int code = ask(&r);
+    int code = send_request(&r);
     return code == -EINVAL ? 0 : code;
 }
 
 /* Adds or refreshes the address with a lifetime of `seconds`. An IPv6 address is added as
  * deprecated, so that other programs do not choose it as their source. It gets no route, because a
  * kernel may give its lifetime to the host's own route to that subnet. */
-int netlink_put(const struct cidr *c, const char *label, uint32_t index, uint32_t seconds,
+int netlink_put_address(const struct cidr *c, const char *label, uint32_t index, uint32_t seconds,
                 bool replaces, uint64_t by)
 {
     const struct ifa_cacheinfo times = {.ifa_valid = seconds,
@@ -389,26 +389,26 @@ int netlink_put(const struct cidr *c, const char *label, uint32_t index, uint32_
     if (c->family == AF_INET6) {
         mnl_attr_put_u32(&r.head, IFA_FLAGS, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
     }
-    return ask(&r);
+    return send_request(&r);
 }
 
 /* Removes the address with exactly this prefix length. Returns 0 also if it is not there, including
  * -ENXIO, which means that the interface has no IPv6 any more. */
-int netlink_remove_form(const struct cidr *c, uint32_t index)
+int netlink_remove_exact(const struct cidr *c, uint32_t index)
 {
     struct request r = {0};
 
     begin_address(&r, RTM_DELADDR, 0, c, index);
-    int code = ask(&r);
+    int code = send_request(&r);
     return code == -EADDRNOTAVAIL || code == -ENODEV || code == -ENXIO ? 0 : code;
 }
 
 int netlink_remove(const struct cidr *c, uint32_t index)
 {
-    const struct cidr alone = cidr_alone(c);
-    int code = netlink_remove_form(c, index);
+    const struct cidr alone = cidr_with_full_prefix(c);
+    int code = netlink_remove_exact(c, index);
 
-    return code || c->family != AF_INET ? code : netlink_remove_form(&alone, index);
+    return code || c->family != AF_INET ? code : netlink_remove_exact(&alone, index);
 }
 
 /* Begins a request about the route to the address's subnet. Each IPv4 address has its own metric,
@@ -450,7 +450,7 @@ int netlink_put_route(const struct cidr *c, const struct cidr *from, uint32_t in
     } else {
         mnl_attr_put_u32(&r.head, RTA_EXPIRES, seconds);
     }
-    int code = ask(&r);
+    int code = send_request(&r);
     return code == -EEXIST ? 0 : code;
 }
 
@@ -459,5 +459,5 @@ void netlink_remove_route(const struct cidr *c, uint32_t index)
     struct request r = {0};
 
     begin_route(&r, RTM_DELROUTE, 0, c, index);
-    (void)ask(&r);
+    (void)send_request(&r);
 }

@@ -16,14 +16,14 @@ struct net_interface {
     uint32_t index;
     char name[IFNAMSIZ];
     bool is_up, has_carrier;
-    bool has_neighbours; /* it is an Ethernet, with `mac` */
+    bool is_ethernet; /* it is an Ethernet, with `mac` */
     uint8_t mac[ETH_ALEN];
     uint32_t carrier_changes;
 };
 
 /* Reads the state of an interface, which is found by `index`, or by `name` if the index is 0.
  * Returns 0, or -errno: -ENODEV if there is no such interface. */
-int netlink_link(uint32_t index, const char *name, struct net_interface *out);
+int netlink_get_link(uint32_t index, const char *name, struct net_interface *out);
 
 struct
     sending_interface { /* an interface through which this host sends: not lo, and no port of a bridge or bond */
@@ -38,7 +38,7 @@ struct interface_list {
     uint32_t count, capacity;
 };
 
-int netlink_links(struct interface_list *out);
+int netlink_list_links(struct interface_list *out);
 
 enum direction { EGRESS, INGRESS };
 
@@ -50,7 +50,7 @@ struct filter_place { /* identifies a tc filter, always at priority 1 */
 
 /* Adds the qdisc clsact to the interface unless it is there. Returns 0, or -errno: -EINVAL if a
  * qdisc of the kind ingress is in its place. */
-int netlink_put_hook(uint32_t index);
+int netlink_add_clsact(uint32_t index);
 /* Attaches a BPF program as a tc filter. Returns 0, or -errno: -EEXIST if the filter is there and
  * `replaces` is false. */
 int netlink_put_filter(struct filter_place at, int program, bool replaces);
@@ -79,13 +79,13 @@ int netlink_scan_addresses(const struct cidr *c, uint32_t index, struct address_
 int netlink_may_change(void); /* only tests; -EPERM if CAP_NET_ADMIN is missing */
 /* Adds the address to the interface with a lifetime of `seconds`, or restarts its lifetime. Returns
  * -EEXIST if the interface has the address and `replaces` is false. `label` may be "". */
-int netlink_put(const struct cidr *c, const char *label, uint32_t index, uint32_t seconds,
+int netlink_put_address(const struct cidr *c, const char *label, uint32_t index, uint32_t seconds,
                 bool replaces, uint64_t by);
-/* These remove the address, and return 0 also if it was not there. netlink_remove_form() removes it
+/* These remove the address, and return 0 also if it was not there. netlink_remove_exact() removes it
  * only with the given prefix length, and netlink_remove() also as /32 (source.h). */
-int netlink_remove_form(const struct cidr *c, uint32_t index);
+int netlink_remove_exact(const struct cidr *c, uint32_t index);
 int netlink_remove(const struct cidr *c, uint32_t index);
-/* Adds a route to the address's subnet, for when netlink_put() has added none. An IPv6 route
+/* Adds a route to the address's subnet, for when netlink_put_address() has added none. An IPv6 route
  * expires after `seconds`. An IPv4 route has the source `from`, and ends with that address. */
 int netlink_put_route(const struct cidr *c, const struct cidr *from, uint32_t index,
                       uint32_t seconds);

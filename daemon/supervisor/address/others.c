@@ -17,9 +17,9 @@ struct mac_text {
     char text[3 * ETH_ALEN];
 };
 
-static struct mac_text speaker_of(const struct address *a)
+static struct mac_text responder_of(const struct address *a)
 {
-    const uint8_t *m = a->probe_round.speaker.bytes;
+    const uint8_t *m = a->probe_round.responder.bytes;
     struct mac_text out;
 
     (void)snprintf(out.text, sizeof out.text, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2],
@@ -35,13 +35,13 @@ int others_open(struct addresses *all, struct ctl_error *e)
         list[i] = all->items[i].cidr;
     }
     all->prober = all->announcers[0] < 0 ? probe_open() : all->announcers[0];
-    const int code = all->prober < 0 ? all->prober : probe_select(all->prober, list, all->count);
+    const int code = all->prober < 0 ? all->prober : probe_filter_addresses(all->prober, list, all->count);
     if (code) {
         (void)ctl_fail(e, -RD_EINVALID,
                        "cannot look for other hosts with %s: %s. Allow packet sockets "
                        "(AF_PACKET), or add --force",
                        cidr_text(&all->items[0].cidr).text, err_text(code));
-        return host_refuse(code, e);
+        return host_set_exit_status(code, e);
     }
     return 0;
 }
@@ -61,7 +61,7 @@ static void record_reply(void *addresses, const struct probe_answer *answer)
 
 static void forget_answers(struct addresses *all)
 {
-    probe_take(all->prober, record_reply, all);
+    probe_receive(all->prober, record_reply, all);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         a->probe_round = (struct probe_round){0};
     }
@@ -79,27 +79,27 @@ static void begin_round(struct addresses *all)
     probe_listen(all->prober, index);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         a->probe_round.pings &= !a->lifetime.put_at;
-        if (a->link.has_neighbours) {
+        if (a->link.is_ethernet) {
             probe_send(all->prober, &a->cidr, &a->link, &a->probe_round);
         }
     }
 }
 
 struct probe_finding {
-    enum probe_round_result heard;              /* the worst of all addresses */
-    const struct address *address; /* NULL with HEARD_NO_HOST */
+    enum probe_round_result result;              /* the worst of all addresses */
+    const struct address *address; /* NULL with PROBE_ROUND_NO_HOST */
 };
 
 static struct probe_finding end_round(struct addresses *all)
 {
-    struct probe_finding worst = {HEARD_NO_HOST, NULL};
+    struct probe_finding worst = {PROBE_ROUND_NO_HOST, NULL};
 
-    probe_take(all->prober, record_reply, all);
+    probe_receive(all->prober, record_reply, all);
     for (struct address *a = all->items; a < all->items + all->count; a++) {
         a->probe_round.has_own &= !a->lifetime.put_at;
-        const enum probe_round_result heard = hearing_end_round(&a->probe_round);
+        const enum probe_round_result result = probe_round_end(&a->probe_round);
 
-        worst = heard > worst.heard ? (struct probe_finding){heard, a} : worst;
+        worst = result > worst.result ? (struct probe_finding){result, a} : worst;
     }
     return worst;
 }
@@ -112,11 +112,11 @@ static void report_taken(struct addresses *all, const struct address *a)
                    "another host (MAC %s) has %s on the network of %s. "
                    "Remove the address there, or give all hosts one lock name for it. If that MAC "
                    "is an ARP proxy, add --force",
-                   speaker_of(a).text, cidr_text(&a->cidr).text, a->link.name);
+                   responder_of(a).text, cidr_text(&a->cidr).text, a->link.name);
     struct trouble *trouble = resource_report_error(&all->probe, EVENT_FAILED);
-    trouble->may_pass = true;
+    trouble->is_transient = true;
     trouble->ending = ENDING_ADDRESS_TAKEN;
-    vacancy_shun(&all->vacancy, mono_now_ms());
+    vacancy_start_backoff(&all->vacancy, mono_now_ms());
 }
 
 static struct fitness evaluate_fitness(struct resource *r, struct resource_context *c)
@@ -126,7 +126,7 @@ static struct fitness evaluate_fitness(struct resource *r, struct resource_conte
     const bool is_due = now >= all->probe_at;
 
     (void)c;
-    if (!vacancy_is_shunned(&all->vacancy, is_due && end_round(all).address, now)) {
+    if (!vacancy_is_backing_off(&all->vacancy, is_due && end_round(all).address, now)) {
         return (struct fitness){.status = FITNESS_FIT};
     }
     if (is_due) {
@@ -147,14 +147,14 @@ static void start(struct resource *r, struct resource_context *c)
     all->probe_at = all->warn_at = 0;
     all->watch_at = all->vacancy.began + VACANCY_MAX_LINGER_MS;
     for (const struct address *a = all->items; a < all->items + all->count; a++) {
-        r->due = a->link.has_neighbours ? 0 : r->due;
+        r->due = a->link.is_ethernet ? 0 : r->due;
     }
     if (r->due) {
         (void)resource_report(r, EVENT_UP);
     }
 }
 
-static void vet(struct addresses *all, const struct resource_context *c)
+static void check_addresses_unused(struct addresses *all, const struct resource_context *c)
 {
     struct resource *r = &all->probe;
     const struct probe_finding found = end_round(all);
@@ -164,10 +164,10 @@ static void vet(struct addresses *all, const struct resource_context *c)
     r->due = UINT64_MAX;
     if (a && step == VACANCY_TAKEN) {
         report_taken(all, a);
-    } else if (a && found.heard == HEARD_HOST && !all->has_printed_other_host) {
+    } else if (a && found.result == PROBE_ROUND_HOST && !all->has_printed_other_host) {
         ctl_note(c->ctl,
                  "raftctl: lock: another host (MAC %s) has %s: waiting up to %s for its removal",
-                 speaker_of(a).text, cidr_text(&a->cidr).text,
+                 responder_of(a).text, cidr_text(&a->cidr).text,
                  human_duration_text(VACANCY_MAX_LINGER_MS).text);
         all->has_printed_other_host = true;
     }
@@ -183,25 +183,25 @@ static void vet(struct addresses *all, const struct resource_context *c)
 /* Probes periodically on a holder, and warns if another host has an address, too. It needs no
  * timer, because refreshing the addresses wakes the loop often enough. Replies from before a probe
  * are discarded, because they may be from the previous holder. */
-static void watch(struct addresses *all, uint64_t now)
+static void probe_while_holding(struct addresses *all, uint64_t now)
 {
-    struct probe_finding found = {HEARD_NO_HOST, NULL};
+    struct probe_finding found = {PROBE_ROUND_NO_HOST, NULL};
 
     if (all->probe_at && now >= all->probe_at) {
         found = end_round(all);
         all->probe_at = 0;
     }
-    if (found.address && found.heard == HEARD_HOST && now >= all->warn_at) {
+    if (found.address && found.result == PROBE_ROUND_HOST && now >= all->warn_at) {
         ctl_warn("lock",
                  "another host (MAC %s) has %s, too, so clients may reach the wrong one. Remove "
                  "the address there",
-                 speaker_of(found.address).text, cidr_text(&found.address->cidr).text);
+                 responder_of(found.address).text, cidr_text(&found.address->cidr).text);
         all->warn_at = now + WARN_MS;
     }
     if (now >= all->watch_at) {
         forget_answers(all);
         all->watch_at = now + PROBE_MS;
-    } else if (found.heard != HEARD_UNCLEAR) {
+    } else if (found.result != PROBE_ROUND_UNCLEAR) {
         return;
     }
     begin_round(all);
@@ -214,9 +214,9 @@ static void turn(struct resource *r, struct resource_context *c)
     const uint64_t now = mono_now_ms();
 
     if (now >= r->due) {
-        vet(all, c);
+        check_addresses_unused(all, c);
     } else if (all->items[0].lifetime.put_at) {
-        watch(all, now);
+        probe_while_holding(all, now);
     }
 }
 

@@ -90,7 +90,7 @@ static const struct sock_filter before_list[] = {
 };
 /* clang-format on */
 
-int probe_select(int fd, const struct cidr *addresses, uint32_t count)
+int probe_filter_addresses(int fd, const struct cidr *addresses, uint32_t count)
 {
     enum { LIST = sizeof before_list / sizeof *before_list };
     struct sock_filter code[LIST + 2 * OPTION_VALUES_MAX + 1];
@@ -249,13 +249,13 @@ void probe_send(int fd, const struct cidr *c, const struct net_interface *link, 
     struct address_scan s = {0};
 
     send_to(fd, &f, link, f.all.bytes);
-    for (int i = 0; h->asks_one && i <= HEARING_DECOYS; i++) {
+    for (int i = 0; h->has_unicast_probes && i <= PROBE_ROUND_DECOYS; i++) {
         send_to(fd, &f, link, i ? link->mac : h->asked.bytes);
     }
     if (h->pings && netlink_scan_addresses(c, link->index, &s) == 0 && s.own.family) {
         f = ping_of(c, &s.own);
         send_to(fd, &f, link, f.all.bytes);
-        if (h->asks_one) {
+        if (h->has_unicast_probes) {
             send_to(fd, &f, link, h->asked.bytes);
         }
     }
@@ -304,7 +304,7 @@ static struct probe_answer answer_of(const union packet *p, const struct sockadd
     return a;
 }
 
-void probe_take(int fd, void (*take)(void *arg, const struct probe_answer *answer), void *arg)
+void probe_receive(int fd, void (*take)(void *arg, const struct probe_answer *answer), void *arg)
 {
     struct ifaddrs *interfaces = NULL;
 

@@ -25,7 +25,7 @@ struct ether_arp probe_arp(const struct cidr *c, const struct net_interface *lin
 
 int probe_open(void); /* returns a socket that receives nothing yet, or -errno */
 /* Makes the socket receive only the packets about these addresses. Returns 0, or -errno. */
-int probe_select(int fd, const struct cidr *addresses, uint32_t count);
+int probe_filter_addresses(int fd, const struct cidr *addresses, uint32_t count);
 /* Binds the probe socket to the interface `index`, or to all if that is 0. Call it before each
  * round. */
 void probe_listen(int fd, uint32_t index);
@@ -33,6 +33,6 @@ void probe_listen(int fd, uint32_t index);
  * sent is like one that is lost. */
 void probe_send(int fd, const struct cidr *c, const struct net_interface *link, const struct probe_round *h);
 /* Passes each received reply to the callback, without blocking. */
-void probe_take(int fd, void (*take)(void *arg, const struct probe_answer *answer), void *arg);
+void probe_receive(int fd, void (*take)(void *arg, const struct probe_answer *answer), void *arg);
 
 #endif

@@ -11,27 +11,27 @@ const struct cidr *source_choose(struct source_selection *s, const struct cidr *
 
     s->is_missing = true;
     if (c->family == AF_INET && netlink_scan_addresses(c, index, &found) == 0) {
-        s->has_company = cidr_contains(&found.own, c) || cidr_contains(c, &found.own);
-        s->own = s->has_company ? found.own : s->own;
+        s->has_own_address = cidr_contains(&found.own, c) || cidr_contains(c, &found.own);
+        s->own = s->has_own_address ? found.own : s->own;
         s->is_primary = found.is_primary;
         s->is_missing = !found.found_on;
         const bool is_second = found.subnet_prefix == c->prefix && !s->is_primary;
-        s->form = s->own.family && !is_second ? cidr_alone(c) : *c;
+        s->form = s->own.family && !is_second ? cidr_with_full_prefix(c) : *c;
     } else if (!s->form.family) {
         s->form = *c;
     }
     return &s->form;
 }
 
-int source_settle(const struct source_selection *s, const struct cidr *c, uint32_t index)
+int source_remove_other_form(const struct source_selection *s, const struct cidr *c, uint32_t index)
 {
-    const struct cidr alone = cidr_alone(c);
+    const struct cidr alone = cidr_with_full_prefix(c);
 
     if (s->form.prefix == c->prefix) {
-        return s->own.family && !cidr_is_single(c) ? netlink_remove_form(&alone, index) : 0;
+        return s->own.family && !cidr_is_single(c) ? netlink_remove_exact(&alone, index) : 0;
     }
     const int code = s->is_primary ? netlink_keep_secondaries(index) : 0;
-    return code ? code : netlink_remove_form(c, index);
+    return code ? code : netlink_remove_exact(c, index);
 }
 
 /* Adds, changes or removes the route that a virtual IP needs as /32. While the host has no address
@@ -41,9 +41,9 @@ int source_route(struct source_selection *s, const struct cidr *c, uint32_t inde
 {
     struct cidr wanted = *c, old = *c;
 
-    if (s->form.prefix == c->prefix || (s->has_company && s->own.prefix <= c->prefix)) {
+    if (s->form.prefix == c->prefix || (s->has_own_address && s->own.prefix <= c->prefix)) {
         wanted.prefix = 0;
-    } else if (!s->has_company) {
+    } else if (!s->has_own_address) {
         wanted.prefix = (uint8_t)min_u64(c->prefix, s->own.prefix);
     }
     old.prefix = s->route_prefix;
@@ -51,5 +51,5 @@ int source_route(struct source_selection *s, const struct cidr *c, uint32_t inde
         netlink_remove_route(&old, index);
     }
     s->route_prefix = wanted.prefix;
-    return wanted.prefix ? netlink_put_route(&wanted, s->has_company ? &s->own : c, index, 0) : 0;
+    return wanted.prefix ? netlink_put_route(&wanted, s->has_own_address ? &s->own : c, index, 0) : 0;
 }

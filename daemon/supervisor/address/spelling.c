@@ -7,7 +7,7 @@
 
 /* Copies an interface name or label to `name`. Returns false if the text is empty or too long, or
  * if `name` is already set. */
-static bool take_name(char name[IFNAMSIZ], const char *text, size_t size)
+static bool copy_name(char name[IFNAMSIZ], const char *text, size_t size)
 {
     if (name[0] || !size || size >= IFNAMSIZ) {
         return false;
@@ -23,7 +23,7 @@ static bool read_address(const char *word, struct address_option *out)
 
     (void)snprintf(plain, sizeof plain, "%.*s%s", (int)(percent - word), word, rest);
     return cidr_parse(plain, &out->cidr) &&
-           (!*percent || take_name(out->interface, percent + 1, (size_t)(rest - percent - 1)));
+           (!*percent || copy_name(out->interface, percent + 1, (size_t)(rest - percent - 1)));
 }
 
 static int read_names(const char *text, char **rest, struct address_option *out, struct ctl_error *e)
@@ -38,7 +38,7 @@ static int read_names(const char *text, char **rest, struct address_option *out,
                             "address",
                             text, key);
         }
-        if (!name || !take_name(is_label ? out->label : out->interface, name, strlen(name))) {
+        if (!name || !copy_name(is_label ? out->label : out->interface, name, strlen(name))) {
             return ctl_fail(e, -RD_EINVALID,
                             "--address: '%s' needs one name of at most %d characters for %s, as in "
                             "10.0.0.100/24 dev eth0 label eth0:1",
@@ -48,7 +48,7 @@ static int read_names(const char *text, char **rest, struct address_option *out,
     return 0;
 }
 
-int spelling_read(const char *text, struct address_option *out, struct ctl_error *e)
+int address_option_parse(const char *text, struct address_option *out, struct ctl_error *e)
 {
     char words[256], *rest;
     const bool fits = snprintf(words, sizeof words, "%s", text) < (int)sizeof words;
@@ -66,7 +66,7 @@ int spelling_read(const char *text, struct address_option *out, struct ctl_error
     }
     char *colon = strchr(out->interface, ':');
     if (colon && colon > out->interface &&
-        take_name(out->label, out->interface, strlen(out->interface))) {
+        copy_name(out->label, out->interface, strlen(out->interface))) {
         *colon = '\0';
     }
     if (out->label[0] && out->cidr.family == AF_INET6) {

@@ -14,6 +14,6 @@ struct address_option {
 };
 
 /* Parses the value of --address into `out`. Returns 0, or an error. */
-int spelling_read(const char *text, struct address_option *out, struct ctl_error *e);
+int address_option_parse(const char *text, struct address_option *out, struct ctl_error *e);
 
 #endif

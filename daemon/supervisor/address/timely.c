@@ -9,14 +9,14 @@
 
 static volatile struct msghdr pending;
 
-static void spoil(int number)
+static void cancel_send(int number)
 {
     (void)number;
     pending.msg_iov = NULL;
 }
 
 /* Arms the timer, and sends `pending` unless the deadline has passed. It uses the raw system call,
- * because the kernel has to read the volatile header itself, so that spoil() works until the last
+ * because the kernel has to read the volatile header itself, so that cancel_send() works until the last
  * moment. */
 static int send_before(int fd, timer_t timer, uint64_t deadline)
 {
@@ -37,7 +37,7 @@ static int send_before(int fd, timer_t timer, uint64_t deadline)
 
 /* Sends the message only if the deadline has not passed. It restores the action and the mask of the
  * timer's signal, because the program would inherit them. */
-int timely_send(int fd, const struct msghdr *message, uint64_t deadline)
+int send_before_deadline(int fd, const struct msghdr *message, uint64_t deadline)
 {
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGRTMIN};
     struct sigaction action;
@@ -49,7 +49,7 @@ int timely_send(int fd, const struct msghdr *message, uint64_t deadline)
     }
     (void)sigemptyset(&one);
     (void)sigaddset(&one, SIGRTMIN);
-    (void)sigaction(SIGRTMIN, &(struct sigaction){.sa_handler = spoil}, &action);
+    (void)sigaction(SIGRTMIN, &(struct sigaction){.sa_handler = cancel_send}, &action);
     (void)pthread_sigmask(SIG_UNBLOCK, &one, &mask);
     pending = *message;
     int code = send_before(fd, timer, deadline);

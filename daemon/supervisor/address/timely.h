@@ -12,6 +12,6 @@
 
 /* Sends the message without blocking, but only before `deadline`, on mono_now_ms()'s clock. Returns
  * 0, -ETIME if it was too late and nothing was sent, or another -errno. */
-int timely_send(int fd, const struct msghdr *message, uint64_t deadline);
+int send_before_deadline(int fd, const struct msghdr *message, uint64_t deadline);
 
 #endif

@@ -33,7 +33,7 @@ static const struct {
      "this file has no blocks, only lines such as address = 10.0.0.100/24"},
 };
 
-const char *foreign_key_advice(const char *text)
+const char *keepalived_keyword_advice(const char *text)
 {
     char word[40];
 

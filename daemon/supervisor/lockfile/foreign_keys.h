@@ -5,6 +5,6 @@
 
 /* Returns advice on what to write instead of the keepalived keyword that begins `text`, or NULL if
  * the word is not known. */
-const char *foreign_key_advice(const char *text);
+const char *keepalived_keyword_advice(const char *text);
 
 #endif

@@ -111,7 +111,7 @@ static void *keep_block(void *block)
     return kept[count++] = block;
 }
 
-static char *keep(const char *text)
+static char *keep_string(const char *text)
 {
     return keep_block(mem_strdup(text));
 }
@@ -121,14 +121,14 @@ static char *keep(const char *text)
  * for the path of a program. */
 static char *read_script(const char *typed)
 {
-    char *copy = keep(typed);
+    char *copy = keep_string(typed);
     char *inner = typed_read(copy, TYPED_TEXT, NULL);
     const char *after = typed + (inner - copy) + strlen(inner);
     const bool is_wrapped =
         inner > copy && !strchr(inner, *typed) && after[strcspn(after, "#;")] != ';';
     const bool is_path = *inner == '$' || access(inner, F_OK) == 0;
 
-    return !*inner || (is_wrapped && !is_path) ? inner : keep(typed);
+    return !*inner || (is_wrapped && !is_path) ? inner : keep_string(typed);
 }
 
 /* Appends to `address` the `dev NAME` and `label NAME` that follow it in a list. Returns the next
@@ -146,7 +146,7 @@ static char *join_names(struct buf *address, char **rest)
     return word;
 }
 
-static int take_list(struct invocation *inv, enum option_id id, char *list, uint32_t line,
+static int parse_list(struct invocation *inv, enum option_id id, char *list, uint32_t line,
                      struct ctl_error *e)
 {
     const char *lookalike = text_find_lookalike(list, strlen(list));
@@ -163,13 +163,13 @@ static int take_list(struct invocation *inv, enum option_id id, char *list, uint
 
         buf_put_str(&text, item ? typed_read(item, TYPED_WORD, NULL) : "");
         item = id == OPT_VIP ? join_names(&text, &rest) : strtok_r(NULL, SEPARATORS, &rest);
-        code = options_take(inv, id, keep(buf_str(&text)), line, e);
+        code = options_set_value(inv, id, keep_string(buf_str(&text)), line, e);
         buf_done(&text);
     } while (code == 0 && item);
     return code;
 }
 
-static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t line)
+static const char *parse_key(void *arg, uint32_t key, const char *typed, uint32_t line)
 {
     struct lock_file_parser *r = arg;
     const enum option_id id = r->ids[key];
@@ -179,7 +179,7 @@ static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t
                                                                : TYPED_WORD;
     struct buf warning = BUF_INIT;
     char *text =
-        ctl_options[id].script ? read_script(typed) : typed_read(keep(typed), how, &warning);
+        ctl_options[id].script ? read_script(typed) : typed_read(keep_string(typed), how, &warning);
     int code;
 
     if (!r->continued && *typed && typed[strlen(typed) - 1] == '\\') {
@@ -196,14 +196,14 @@ static const char *take_key(void *arg, uint32_t key, const char *typed, uint32_t
     if (lookalike) {
         code = ctl_fail(&r->error, -RD_EUSAGE, "%s: %s", ctl_options[id].name, lookalike);
     } else if (options_values(inv, id)) {
-        code = take_list(inv, id, text, line, &r->error);
+        code = parse_list(inv, id, text, line, &r->error);
     } else if (inv->line[id]) {
         code = ctl_fail(&r->error, -RD_EUSAGE,
                         "%s is set twice, first on line %u; delete one of the two lines%s",
                         ctl_options[id].name, inv->line[id],
                         ctl_options[id].script == SCRIPT_PLAIN ? ", or join them with &&" : "");
     } else {
-        code = options_take(inv, id, text, line, &r->error);
+        code = options_set_value(inv, id, text, line, &r->error);
     }
     return code ? r->error.message : NULL;
 }
@@ -222,7 +222,7 @@ static int read_keys(const char *path, struct invocation *inv, struct ctl_error 
             names[count++] = ctl_options[*o].name;
         }
     }
-    config_read_keys(path, &(struct config_keys){"lock", names, take_key, &r, foreign_key_advice},
+    config_read_keys(path, &(struct config_keys){"lock", names, parse_key, &r, keepalived_keyword_advice},
                      &errors);
     const int first = (int)strcspn(buf_str(&errors), "\n");
     const int code = first ? ctl_fail(e, -RD_EINVALID, "%.*s", first, buf_str(&errors)) : 0;
@@ -236,7 +236,7 @@ static int read_keys(const char *path, struct invocation *inv, struct ctl_error 
 
 int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e)
 {
-    inv->text[OPT_LOCK_FILE] = keep(path);
+    inv->text[OPT_LOCK_FILE] = keep_string(path);
     if (check_path(path, e) || read_keys(path, inv, e)) {
         e->status = inv->command->usage_status;
         return e->code;
@@ -244,7 +244,7 @@ int lock_file_read(const char *path, struct invocation *inv, struct ctl_error *e
     return 0;
 }
 
-int lock_file_blame(const struct invocation *inv, uint32_t line, struct ctl_error *e)
+int lock_file_locate_error(const struct invocation *inv, uint32_t line, struct ctl_error *e)
 {
     struct ctl_error placed;
 
@@ -262,10 +262,10 @@ void lock_file_warn(struct invocation *inv, enum option_id id, uint32_t line, co
     const char **warnings = (const char **)keep_block(mem_zalloc(size + sizeof *warnings));
 
     (void)ctl_fail(&warning, 0, "%s%s: %s", line ? "" : "--", ctl_options[id].name, text);
-    (void)lock_file_blame(inv, line, &warning);
+    (void)lock_file_locate_error(inv, line, &warning);
     if (size) {
         memcpy((void *)warnings, (const void *)inv->warnings, size);
     }
-    warnings[inv->warnings_count++] = keep(warning.message);
+    warnings[inv->warnings_count++] = keep_string(warning.message);
     inv->warnings = warnings;
 }

@@ -31,7 +31,7 @@ struct lint_context {
 /* ---- Simple commands. More of the shell's grammar is a task for ShellCheck ---- */
 
 /* Returns the index after the command's word that names this program, or 0 if there is none. */
-static uint32_t after(const struct script_step *s, const char *program)
+static uint32_t index_after_program(const struct script_step *s, const char *program)
 {
     for (uint32_t i = 0; i < s->count && strcmp(s->words[0], "echo") != 0; i++) {
         const char *slash = strrchr(s->words[i], '/');
@@ -81,7 +81,7 @@ static bool pattern_matches(const struct script_step *s, uint32_t from, const ch
 static bool is_for_other_user(const struct script_step *s, uint32_t from)
 {
     return (has_option(s, from, 'u', "--euid") || has_option(s, from, 'U', "--uid")) &&
-           !after(s, "root") && !after(s, "0");
+           !index_after_program(s, "root") && !index_after_program(s, "0");
 }
 
 /* Returns true if pgrep has an option that selects processes in a way that may leave out
@@ -95,7 +95,7 @@ static bool is_narrowed(const struct script_step *s, uint32_t from)
 
 static bool pgrep_finds(const struct script_step *s, const char *line)
 {
-    const uint32_t from = after(s, "pgrep") ? after(s, "pgrep") : after(s, "pkill");
+    const uint32_t from = index_after_program(s, "pgrep") ? index_after_program(s, "pgrep") : index_after_program(s, "pkill");
 
     return from && has_option(s, from, 'f', "--full") && !is_narrowed(s, from) &&
            pattern_matches(s, from, line);
@@ -105,7 +105,7 @@ static bool pgrep_finds(const struct script_step *s, const char *line)
  * NAME` do not. */
 static bool lists_command_lines(const struct script_step *s)
 {
-    const uint32_t from = after(s, "ps");
+    const uint32_t from = index_after_program(s, "ps");
     bool lists = false;
 
     for (uint32_t i = from; from && i < s->count; i++) {
@@ -119,10 +119,10 @@ static bool lists_command_lines(const struct script_step *s)
 
 static bool stops_keepalived(const struct script_step *s)
 {
-    const bool kills = (after(s, "killall") || after(s, "pkill")) && !after(s, "-0");
+    const bool kills = (index_after_program(s, "killall") || index_after_program(s, "pkill")) && !index_after_program(s, "-0");
 
-    return (after(s, "keepalived") || after(s, "keepalived.service")) &&
-           (kills || after(s, "stop"));
+    return (index_after_program(s, "keepalived") || index_after_program(s, "keepalived.service")) &&
+           (kills || index_after_program(s, "stop"));
 }
 
 static bool is_command(const struct script_step *s, const char *name)
@@ -143,12 +143,12 @@ struct ps_pipeline {
 
 static uint32_t after_grep(const struct script_step *s)
 {
-    return after(s, "grep") ? after(s, "grep") : after(s, "egrep");
+    return index_after_program(s, "grep") ? index_after_program(s, "grep") : index_after_program(s, "egrep");
 }
 
 /* Follows the process with the command line `line` through the next command of a ps pipeline.
  * Returns true if the pipeline ends here, and has selected that process. */
-static bool sift(struct ps_pipeline *v, const struct script_step *s, const char *line)
+static bool follow_ps_pipeline(struct ps_pipeline *v, const struct script_step *s, const char *line)
 {
     const uint32_t grep = after_grep(s);
 
@@ -158,7 +158,7 @@ static bool sift(struct ps_pipeline *v, const struct script_step *s, const char 
         v->is_listed = pattern_matches(s, grep, line) != inverts;
         v->is_chosen |= !inverts;
     }
-    const bool is_logged = after(s, ">>") && !after(s, "null");
+    const bool is_logged = index_after_program(s, ">>") && !index_after_program(s, "null");
     const bool finds = v->is_listed && v->is_chosen && !s->feeds_next && !is_logged;
     v->is_listed = s->feeds_next && (v->is_listed || lists_command_lines(s));
     v->is_chosen &= v->is_listed;
@@ -190,7 +190,7 @@ static void report(const struct lint_context *x, const char *place, const char *
  * keepalived. A script that counts the lines has usually allowed for grep's own line. A script with
  * `case`, such as an init script, is accepted, because it is unknown which of its parts is the
  * check. */
-static void examine(const struct lint_context *x, const char *text, const char *place)
+static void lint_script(const struct lint_context *x, const char *text, const char *place)
 {
     static const char better[] = "Use pidof or pgrep -x, or send the service a request";
     static struct script_step s; /* too large for the stack */
@@ -204,8 +204,8 @@ static void examine(const struct lint_context *x, const char *text, const char *
         if (grep && !of_grep.is_chosen) { /* the selecting grep is the one that may find itself */
             put_words(&s, &grep_line);
         }
-        finds |= sift(&own, &s, x->own_line) || pgrep_finds(&s, x->own_line);
-        finds_grep |= sift(&of_grep, &s, buf_str(&grep_line)) && grep &&
+        finds |= follow_ps_pipeline(&own, &s, x->own_line) || pgrep_finds(&s, x->own_line);
+        finds_grep |= follow_ps_pipeline(&of_grep, &s, buf_str(&grep_line)) && grep &&
                       !has_option(&s, grep, 'c', "--count");
         stops = stops_keepalived(&s) || (stops && !exits_with_failure(&s));
         has_modes |= is_command(&s, "case");
@@ -227,7 +227,7 @@ static void examine(const struct lint_context *x, const char *text, const char *
 
 /* Reports a check that runs in the background. The shell does not wait for such a command, and
  * reports success for it. */
-static void examine_background(const struct lint_context *x, const char *line)
+static void lint_background(const struct lint_context *x, const char *line)
 {
     struct script_word w = {.end = line};
     bool may_exit = false, ends_in_background = false, redirects_both = false;
@@ -272,7 +272,7 @@ static bool has_shell(const struct script_step *s)
 /* Lints the file at an absolute path if it is a script. Only a file that can run is opened, because
  * a data file may be on the service's disk, where a read can hang and keeps the mount busy. A file
  * with a zero byte is no script. */
-static void examine_file(const struct lint_context *x, const char *path, bool is_for_shell)
+static void lint_file(const struct lint_context *x, const char *path, bool is_for_shell)
 {
     static char text[SCRIPT_SIZE];
     struct stat file;
@@ -286,7 +286,7 @@ static void examine_file(const struct lint_context *x, const char *path, bool is
     (void)close(fd);
     if (size > 0 && !memchr(text, 0, (size_t)size)) {
         text[size] = 0;
-        examine(x, text, path);
+        lint_script(x, text, path);
     }
 }
 
@@ -310,7 +310,7 @@ static void put_own_line(const struct invocation *inv, struct buf *line)
 
 /* Lints the scripts of --check and --ready in a subprocess, and sends the first mistake to
  * raftctl. */
-static void search(void *invocation)
+static void lint_in_subprocess(void *invocation)
 {
     static const enum option_id scripts[] = {OPT_CHECK, OPT_READY};
     static struct script_step s; /* too large for the stack */
@@ -323,12 +323,12 @@ static void search(void *invocation)
         const struct lint_context x = {&finding, scripts[i], buf_str(&line)};
         const char *text = inv->set[scripts[i]] ? inv->text[scripts[i]] : "";
 
-        examine_background(&x, text);
-        examine(&x, text, "it");
+        lint_background(&x, text);
+        lint_script(&x, text, "it");
         while (*text) {
             text = script_read_step(text, &s);
             for (uint32_t word = 0; word < s.count; word++) {
-                examine_file(&x, s.words[word], has_shell(&s));
+                lint_file(&x, s.words[word], has_shell(&s));
             }
         }
     }
@@ -342,7 +342,7 @@ int script_lint_checks(const struct invocation *inv, const char *override, struc
     struct subprocess finder;
 
     if ((inv->set[OPT_CHECK] || inv->set[OPT_READY]) &&
-        subprocess_start(&finder, search, (void *)&inv) == 0) {
+        subprocess_start(&finder, lint_in_subprocess, (void *)&inv) == 0) {
         (void)poll(&(struct pollfd){.fd = finder.socket, .events = POLLIN}, 1, SEARCH_MS);
         (void)subprocess_next(&finder, &finding, sizeof finding);
         subprocess_end(&finder);
@@ -353,7 +353,7 @@ int script_lint_checks(const struct invocation *inv, const char *override, struc
     const uint32_t line = inv->line[finding.key];
     (void)ctl_fail(e, -RD_EINVALID, "%s%s: %s. To use it anyway, %s", line ? "" : "--",
                    ctl_options[finding.key].name, finding.text, override);
-    return lock_file_blame(inv, line, e);
+    return lock_file_locate_error(inv, line, e);
 }
 
 /* Warns if the command of --attach already ends with `move` or `where`. With `move`, a standby that

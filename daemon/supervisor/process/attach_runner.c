@@ -34,7 +34,7 @@ static void read_commands(struct attach_runner *c, int flags)
 
 /* Sends the script's process group to raftctl, so that raftctl can kill the call if this process
  * fails. */
-static void announce(void)
+static void send_process_group(void)
 {
     const struct attach_runner_report begun = {.group = getpid()};
 
@@ -51,7 +51,7 @@ static void run_script(struct attach_runner *c, struct runner *script)
         .argv = (const char *[]){"/bin/sh", "-c", c->command, "attach", word, NULL},
         .output = RUNNER_TWO_PIPES,
         .blocked = c->mask,
-        .announce = announce,
+        .announce = send_process_group,
         .start_by = max_u64(c->request.claim_until, 1), /* 0 would mean no limit */
         .limit_ms = max_u64(c->request.limit_ms, 1),
         .family = &c->family};
@@ -66,7 +66,7 @@ static void run_script(struct attach_runner *c, struct runner *script)
     runner_finish(script);
 }
 
-static bool says(const struct last_line *line, const char *word)
+static bool line_equals(const struct last_line *line, const char *word)
 {
     const size_t size = strlen(word);
 
@@ -74,19 +74,19 @@ static bool says(const struct last_line *line, const char *word)
            size + strspn(line->text + size, " \t") == line->size;
 }
 
-static void take_answer(const struct runner *script, enum attach_answer *answer, struct buf *why)
+static void parse_answer(const struct runner *script, enum attach_answer *answer, struct buf *why)
 {
     const struct last_line *out = &script->lines[RUNNER_OUT];
 
-    if (says(out, "here") || says(out, "elsewhere")) {
-        *answer = says(out, "here") ? ATTACH_HERE : ATTACH_ELSEWHERE;
+    if (line_equals(out, "here") || line_equals(out, "elsewhere")) {
+        *answer = line_equals(out, "here") ? ATTACH_HERE : ATTACH_ELSEWHERE;
     } else {
         buf_put_str(why, "its standard output has neither here nor elsewhere");
         last_line_quote(out->size ? out : &script->lines[RUNNER_ERR], why);
     }
 }
 
-static void carry_out(struct attach_runner *c)
+static void run_call(struct attach_runner *c)
 {
     const enum attach_call call = c->request.call;
     struct attach_runner_report report = {.number = c->request.number};
@@ -100,7 +100,7 @@ static void carry_out(struct attach_runner *c)
         runner_describe(&script, &why);
         buf_put_str(&why, script.end.is_late ? " (see attach-timeout)" : "");
     } else if (call == ATTACH_WHERE) {
-        take_answer(&script, &report.answer, &why);
+        parse_answer(&script, &report.answer, &why);
     }
     (void)snprintf(report.why, sizeof report.why, "%s", buf_str(&why));
     (void)send(SUBPROCESS_SOCKET, &report, sizeof report, MSG_NOSIGNAL);
@@ -114,7 +114,7 @@ void attach_runner_run(void *task)
 
     c.command = mem_strdup(t->command);
     c.mask = t->how->mask;
-    spawn_rename(t->how, "exec-attach");
+    spawn_set_title(t->how, "exec-attach");
     if (family_open(&c.family) != 0) {
         return;
     }
@@ -123,7 +123,7 @@ void attach_runner_run(void *task)
             read_commands(&c, 0);
         } else {
             done = c.request.number;
-            carry_out(&c);
+            run_call(&c);
         }
     }
 }

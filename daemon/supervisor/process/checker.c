@@ -23,8 +23,8 @@
 enum {
     SLOW_MS = 2000, /* after this time without a first success, a message is printed */
     REMIND_MS = 600000,
-    RETELL_MS_MIN = 1000,
-    RETELL_MS_MAX = 300000,
+    REPORT_AGAIN_MS_MIN = 1000,
+    REPORT_AGAIN_MS_MAX = 300000,
 };
 
 struct check_result {
@@ -42,18 +42,18 @@ struct checker {
     uint64_t move_began;     /* as in a report */
     bool has_printed_failure;               /* a line on stderr says that the check does not pass */
     struct check_result reported; /* the last result that a standby's checker has reported */
-    struct retry retell;     /* when a different reason may be reported next */
+    struct retry report_again;     /* when a different reason may be reported next */
     struct family family;
     struct runner shell;
     struct leftovers named;             /* the processes that the last warnings have named */
-    uint64_t remind_at[LEFTOVER_FATES]; /* when to warn of the same process again */
+    uint64_t remind_at[LEFTOVER_CLASSES]; /* when to warn of the same process again */
 };
 
 /* ---- One check ---- */
 
 static void warn_of_leftovers(struct checker *c, const struct leftovers *found)
 {
-    static const char *const fates[LEFTOVER_FATES] = {
+    static const char *const explanations[LEFTOVER_CLASSES] = {
         [LEFTOVER_KEPT] = "which keeps running",
         [LEFTOVER_GUARDED] = "which raftctl has killed, because no process may outlive this claim. "
                              "Start a service with systemctl",
@@ -62,14 +62,14 @@ static void warn_of_leftovers(struct checker *c, const struct leftovers *found)
         [LEFTOVER_SURPLUS] = "which raftctl has killed, because many with that name still run. "
                              "Let the script wait for its processes"};
 
-    for (int i = 0; i < LEFTOVER_FATES; i++) {
+    for (int i = 0; i < LEFTOVER_CLASSES; i++) {
         const char *name = found->names[i].text;
         const bool is_new = strcmp(name, c->named.names[i].text) != 0;
 
         if (name[0] && (is_new || mono_now_ms() >= c->remind_at[i])) {
             ctl_warn(c->task.name, "%s has started %s, %s",
                      c->task.mode == CHECKER_OF_READINESS ? "--ready" : "the check", name,
-                     fates[i]);
+                     explanations[i]);
             c->named.names[i] = found->names[i];
             c->remind_at[i] = ctl_deadline(REMIND_MS);
         }
@@ -82,7 +82,7 @@ static void finish_check(struct checker *c)
 {
     struct runner *shell = &c->shell;
     const struct leftovers found =
-        leftovers_sort(&c->family, shell->pid, shell->has_ended, c->task.keeps_daemons);
+        leftovers_classify(&c->family, shell->pid, shell->has_ended, c->task.keeps_daemons);
     const bool keeps = found.names[LEFTOVER_KEPT].text[0];
     const int output = keeps ? fcntl(shell->pipes[RUNNER_OUT], F_DUPFD_CLOEXEC, 0) : -1;
 
@@ -106,7 +106,7 @@ static void reap(struct checker *c)
 
 /* Sleeps until `until`, an event of the running check, or a message from raftctl. Returns false if
  * raftctl wants no more checks, at least for now. */
-static bool doze(struct checker *c, mono_ms until)
+static bool wait_for_event(struct checker *c, mono_ms until)
 {
     struct pollfd p[] = {{.fd = SUBPROCESS_SOCKET, .events = POLLIN},
                          {.fd = c->children, .events = POLLIN}};
@@ -149,7 +149,7 @@ static bool run_check(struct checker *c, struct check_result *out)
 
     runner_start(&c->shell, &task);
     while (goes_on && !runner_step(&c->shell)) {
-        goes_on = doze(c, UINT64_MAX);
+        goes_on = wait_for_event(c, UINT64_MAX);
     }
     finish_check(c);
     runner_describe(&c->shell, &why);
@@ -172,9 +172,9 @@ static bool cannot_run(const struct check_result *o)
     return o->status == SPAWN_NOT_FOUND || o->status == SPAWN_NOT_RUNNABLE;
 }
 
-static void fail(const struct checker *c, const struct check_result *o)
+static void report_failure(const struct checker *c, const struct check_result *o)
 {
-    struct checker_report r = {.news = CHECKER_FAILED,
+    struct checker_report r = {.result = CHECKER_FAILED,
                                .began = c->plan.last_at,
                                .cause = o->cause,
                                .failing_ms = check_plan_failing_ms(&c->plan, mono_now_ms())};
@@ -196,7 +196,7 @@ static void fail(const struct checker *c, const struct check_result *o)
 static void print_progress(struct checker *c, enum check_plan_status status, const struct check_result *o)
 {
     const struct checker_task *t = &c->task;
-    bool is_first = status == CHECK_EXCUSED && !c->has_printed_failure;
+    bool is_first = status == CHECK_STILL_STARTING && !c->has_printed_failure;
 
     if (status == CHECK_SUSPECT && (!t->follows_leader || cannot_run(o))) {
         ctl_warn(t->name, "the check failed (%" PRIu64 " of %" PRIu64 "): %s", c->plan.failures,
@@ -228,14 +228,14 @@ static bool wait_for_next(struct checker *c)
     bool goes_on;
 
     do {
-        goes_on = doze(c, is_move_waiting(c) ? 0 : at);
+        goes_on = wait_for_event(c, is_move_waiting(c) ? 0 : at);
     } while (goes_on && !is_move_waiting(c) && mono_now_ms() < at);
     return goes_on;
 }
 
 static void report_result(const struct checker *c, const struct check_result *o, bool is_first)
 {
-    struct checker_report r = {.news = o->status ? CHECKER_AILS : CHECKER_PASSED,
+    struct checker_report r = {.result = o->status ? CHECKER_NOT_PASSED : CHECKER_PASSED,
                                .began = c->plan.last_at,
                                .is_first = is_first,
                                .cause = o->cause,
@@ -270,7 +270,7 @@ static void check_holder(struct checker *c)
         const enum check_plan_status status = check_plan_record_result(&c->plan, o.status == 0);
 
         if (status == CHECK_FAILED && c->plan.failures == c->plan.rules.failures) {
-            fail(c, &o);
+            report_failure(c, &o);
             if (!c->task.keeps_daemons) {
                 return;
             }
@@ -303,13 +303,13 @@ static bool has_new_reason(struct checker *c, const struct check_result *o)
     const mono_ms now = mono_now_ms();
 
     if (c->task.mode != CHECKER_OF_READINESS || !o->status || !c->reported.status) {
-        c->retell = (struct retry){0};
+        c->report_again = (struct retry){0};
         return false;
     }
-    if (now < c->retell.at || strcmp(o->why, c->reported.why) == 0) {
+    if (now < c->report_again.at || strcmp(o->why, c->reported.why) == 0) {
         return false;
     }
-    (void)retry_later(&c->retell, now, RETELL_MS_MIN, RETELL_MS_MAX);
+    (void)retry_later(&c->report_again, now, REPORT_AGAIN_MS_MIN, REPORT_AGAIN_MS_MAX);
     return true;
 }
 
@@ -389,7 +389,7 @@ void checker_run(void *task)
 
     c.task = *(const struct checker_task *)task;
     c.line = mem_strdup(line_for_shell(c.task.script));
-    spawn_rename(c.task.how, "exec-check");
+    spawn_set_title(c.task.how, "exec-check");
     (void)sigemptyset(&child);
     (void)sigaddset(&child, SIGCHLD);
     c.children = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);

@@ -38,10 +38,10 @@ struct checker_task { /* all borrowed */
     bool follows_leader; /* the script asks whether this member leads, so a "no" is no fault */
 };
 
-enum checker_result { CHECKER_PASSED, CHECKER_AILS, CHECKER_FAILED };
+enum checker_result { CHECKER_PASSED, CHECKER_NOT_PASSED, CHECKER_FAILED };
 
 struct checker_report {
-    enum checker_result news;
+    enum checker_result result;
     uint64_t began;      /* when the check started */
     uint64_t move_began; /* when the last check for a planned move started; or 0 */
     bool is_first;       /* the first result of a standby's checker */

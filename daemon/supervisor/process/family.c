@@ -301,7 +301,7 @@ static bool is_below(const char *path, const char *cgroup)
 
 /* Returns true if this process and all its descendants are in `cgroup` or below it. A process that
  * /proc hides, such as another user's, is found with kill(), and counts as outside. */
-bool family_is_within(struct family *f, const char *cgroup)
+bool family_is_in_cgroup(struct family *f, const char *cgroup)
 {
     char path[PATH_MAX];
     bool is_within = family_cgroup(path, sizeof path) && is_below(path, cgroup);
@@ -326,20 +326,20 @@ bool family_is_within(struct family *f, const char *cgroup)
 uint32_t family_reap(struct family *f, pid_t kept)
 {
     uint32_t left;
-    bool buried;
+    bool has_reaped;
 
     do { /* the children of a reaped process may have been inherited after list_children() */
         left = 0;
-        buried = false;
+        has_reaped = false;
         list_children(f);
         for (uint32_t i = 0; i < f->count; i++) {
             if (f->pids[i] != kept) {
                 pid_t ended = waitpid(f->pids[i], NULL, WNOHANG);
                 left += ended == 0;
-                buried = buried || ended > 0;
+                has_reaped = has_reaped || ended > 0;
             }
         }
-    } while (buried);
+    } while (has_reaped);
     return left + f->more;
 }
 

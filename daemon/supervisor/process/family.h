@@ -55,7 +55,7 @@ bool family_cgroup(char *path, size_t size);
 /* Returns true if the control group of this process, or a visible one above it, has a CPU quota. */
 bool family_has_cpu_quota(void);
 /* Returns true if this process and all its descendants are known to be in `cgroup` or below it. */
-bool family_is_within(struct family *f, const char *cgroup);
+bool family_is_in_cgroup(struct family *f, const char *cgroup);
 
 /* Reaps the children that have ended, except `kept` (0 for no exception). Returns how many are
  * left, not counting `kept`. */

@@ -97,14 +97,14 @@ struct guardian {
     int socket;   /* the socket to raftctl */
     int timer;    /* a timerfd */
     int children; /* a signalfd for SIGCHLD */
-    int fuse[2];  /* see lay_fuse(); zeros if there is none */
+    int kill_sockets[2];  /* see kill_group_on_exit(); zeros if there is none */
     pid_t leader; /* the program's pid, and its process group if it has one */
     pid_t raftctls_group;
     int raftctls_nice;
     uint64_t grace_ms;
     struct guard_times times;
     uint64_t stopped_at; /* when SIGTERM was sent; 0 if not yet */
-    bool alone;          /* raftctl has ended */
+    bool is_orphaned;          /* raftctl has ended */
     bool killing;        /* SIGKILL was sent */
     bool ended;          /* the program itself has ended, and is not reaped */
     int status;          /* its exit status, if it has ended */
@@ -126,7 +126,7 @@ static void send_report(const struct guardian *g, const struct guard_report *r)
 
 static void report(const struct guardian *g, enum guard_report_type news, int value)
 {
-    send_report(g, &(struct guard_report){.news = news, .value = value});
+    send_report(g, &(struct guard_report){.type = news, .value = value});
 }
 
 [[noreturn]] static void give_up(const struct guardian *g, int error)
@@ -151,7 +151,7 @@ static void set_watchdog(const struct guardian *g)
 }
 
 /* Starts a timer that kills the guardian at die_at. SIGKILL also ends a guardian that waits for a
- * page, and its end kills the program (lay_fuse()). This is only a fallback, because a dead
+ * page, and its end kills the program (kill_group_on_exit()). This is only a fallback, because a dead
  * guardian cannot kill the processes outside the program's group. */
 static void start_watchdog(struct guardian *g)
 {
@@ -197,7 +197,7 @@ static uint64_t kill_due(const struct guardian *g)
 {
     uint64_t after_grace = g->stopped_at ? g->stopped_at + g->grace_ms : UINT64_MAX;
 
-    if (g->alone) {
+    if (g->is_orphaned) {
         return 0;
     }
     return mono_earlier(after_grace, g->times.kill_at);
@@ -216,13 +216,13 @@ static void signal_group(struct guardian *g, pid_t group, int number)
  * process group. A signal to that group does not reach the guardian. So if the guardian has it,
  * too, it was sent to a list of processes, as by kill $(pidof raftctl), and the program lacks
  * it. */
-static void pass_on(struct guardian *g, const struct guard_command *o)
+static void forward_signal(struct guardian *g, const struct guard_command *o)
 {
     const struct relay_rule *rule = relay_rule(o->number);
     pid_t group = getpgid(g->leader);
 
     g->was_asked_to_end |= o->number == SIGTERM;
-    if (!relay_take(o->number) && o->to_group && group == g->raftctls_group) {
+    if (!relay_consume_pending(o->number) && o->to_group && group == g->raftctls_group) {
         return;
     }
     signal_group(g, group, rule->first);
@@ -262,7 +262,7 @@ static void handle_command(struct guardian *g, const struct guard_command *o, ui
         break;
     case GUARD_COMMAND_SIGNAL:
         if (!interrupt_wait(g, o->number)) {
-            pass_on(g, o);
+            forward_signal(g, o);
         }
         break;
     }
@@ -272,12 +272,12 @@ static void handle_commands(struct guardian *g, uint64_t now)
 {
     struct guard_command o;
 
-    while (!g->alone) {
+    while (!g->is_orphaned) {
         ssize_t n = recv(g->socket, &o, sizeof o, MSG_DONTWAIT);
         if (n == (ssize_t)sizeof o) {
             handle_command(g, &o, now);
         } else if (n == 0 || (errno != EAGAIN && errno != EINTR)) {
-            g->alone = true;
+            g->is_orphaned = true;
         } else if (errno == EAGAIN) {
             return;
         }
@@ -318,7 +318,7 @@ static bool awaits_descendants(struct guardian *g, uint64_t now)
     if (names.text[0] && now >= g->ended_at + SETTLE_MS && !unread &&
         strcmp(names.text, g->awaited.text) != 0) {
         g->awaited = names;
-        send_report(g, &(struct guard_report){.news = GUARD_WAITING, .names = names});
+        send_report(g, &(struct guard_report){.type = GUARD_WAITING, .names = names});
     }
     return names.text[0] != 0;
 }
@@ -327,7 +327,7 @@ static bool awaits_descendants(struct guardian *g, uint64_t now)
 static void finish(struct guardian *g, uint64_t now)
 {
     if (has_exited_by_itself(g) && family_reap(&g->family, g->leader)) {
-        send_report(g, &(struct guard_report){.news = GUARD_LEFTOVERS,
+        send_report(g, &(struct guard_report){.type = GUARD_LEFTOVERS,
                                               .names = family_names(&g->family, 0, g->leader)});
     }
     g->is_finished = true;
@@ -337,13 +337,13 @@ static void finish(struct guardian *g, uint64_t now)
 
 /* Checks whether the program has ended, and sends the signals that are due. Returns false when no
  * process of the program is left. */
-static bool act(struct guardian *g, uint64_t now)
+static bool enforce_deadline(struct guardian *g, uint64_t now)
 {
     poll_program(g, now);
     if (g->ended && !g->is_finished && !awaits_descendants(g, now)) {
         finish(g, now);
     } else if (!g->stopped_at && now >= g->times.term_at) {
-        report(g, GUARD_SILENCE, 0);
+        report(g, GUARD_EXPIRED, 0);
         terminate(g, now);
     }
     if (now >= kill_due(g)) {
@@ -359,7 +359,7 @@ static void sleep_until(struct guardian *g, uint64_t at)
     const struct itimerspec t = once_at(at);
     struct pollfd p[] = {{.fd = g->timer, .events = POLLIN},
                          {.fd = g->children, .events = POLLIN},
-                         {.fd = g->alone ? -1 : g->socket, .events = POLLIN}};
+                         {.fd = g->is_orphaned ? -1 : g->socket, .events = POLLIN}};
     struct signalfd_siginfo ignored;
 
     (void)timerfd_settime(g->timer, TFD_TIMER_ABSTIME, &t, NULL);
@@ -384,14 +384,14 @@ static uint64_t next_due(const struct guardian *g)
 
 /* Sets up the guardian's signals and descriptors, or exits. The guardian gets SIGCONT when raftctl
  * dies, because it may have been stopped together with raftctl, and now has work to do. */
-static void settle_down(struct guardian *g, pid_t parent)
+static void set_up_guardian(struct guardian *g, pid_t parent)
 {
     sigset_t all;
 
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
     (void)prctl(PR_SET_PDEATHSIG, SIGCONT, 0, 0, 0);
-    g->alone = getppid() != parent;
+    g->is_orphaned = getppid() != parent;
     (void)sigemptyset(&all);
     (void)sigaddset(&all, SIGCHLD);
     g->raftctls_group = getpgrp();
@@ -407,7 +407,7 @@ static void settle_down(struct guardian *g, pid_t parent)
  * pipes see the end of its output. */
 static void close_others(const struct guardian *g)
 {
-    const int own[] = {g->socket, g->timer, g->children, g->family.fd, g->fuse[0], g->fuse[1]};
+    const int own[] = {g->socket, g->timer, g->children, g->family.fd, g->kill_sockets[0], g->kill_sockets[1]};
     const size_t count = sizeof own / sizeof own[0];
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     int fd = STDIN_FILENO, last = 0;
@@ -434,15 +434,15 @@ static void close_others(const struct guardian *g)
 /* Makes the kernel kill the program's process group when the guardian ends, even if no other
  * process is left. The kernel closes one socket of this pair first, and then sends the other
  * socket's signal (fcntl(2)). */
-static void lay_fuse(struct guardian *g, pid_t group)
+static void kill_group_on_exit(struct guardian *g, pid_t group)
 {
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, g->fuse) != 0) {
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, g->kill_sockets) != 0) {
         return;
     }
     for (int i = 0; i < 2; i++) {
-        (void)fcntl(g->fuse[i], F_SETOWN, -group);
-        (void)fcntl(g->fuse[i], F_SETSIG, SIGKILL);
-        (void)fcntl(g->fuse[i], F_SETFL, O_ASYNC);
+        (void)fcntl(g->kill_sockets[i], F_SETOWN, -group);
+        (void)fcntl(g->kill_sockets[i], F_SETSIG, SIGKILL);
+        (void)fcntl(g->kill_sockets[i], F_SETFL, O_ASYNC);
     }
 }
 
@@ -450,14 +450,14 @@ static void lay_fuse(struct guardian *g, pid_t group)
  * priority is not inherited if a unit raises it for raftctl alone, with SCHED_RESET_ON_FORK. */
 static void become_guardian(const struct guardian *g, const struct spawn *command)
 {
-    spawn_rename(command, GUARDIAN_NAME);
+    spawn_set_title(command, GUARDIAN_NAME);
     (void)setpriority(PRIO_PROCESS, 0, g->raftctls_nice);
 }
 
 /* Forks and executes the program, which runs only after the guardian has left raftctl's process
  * group. On a terminal the guardian also leaves the session. Otherwise the kernel would take it for
  * a shell that can continue the group, and ^Z would stop a program that no shell controls. */
-static void start_command(struct guardian *g, const struct spawn *command)
+static void start_program(struct guardian *g, const struct spawn *command)
 {
     pid_t self = getpid();
     int gate;
@@ -476,7 +476,7 @@ static void start_command(struct guardian *g, const struct spawn *command)
     } else {
         (void)setpgid(pid, pid);
         (void)setpgid(0, 0);
-        lay_fuse(g, pid);
+        kill_group_on_exit(g, pid);
     }
     g->leader = pid;
     g->is_job = command->is_job;
@@ -491,9 +491,9 @@ static void guard_program(struct guardian *g, const struct spawn *command)
     if (!pin_memory()) {
         start_watchdog(g);
     }
-    start_command(g, command);
+    start_program(g, command);
     handle_commands(g, mono_now_ms());
-    while (act(g, mono_now_ms())) {
+    while (enforce_deadline(g, mono_now_ms())) {
         sleep_until(g, next_due(g));
         handle_commands(g, mono_now_ms());
     }
@@ -501,20 +501,20 @@ static void guard_program(struct guardian *g, const struct spawn *command)
     report(g, GUARD_GONE, g->status);
 }
 
-static void guard_others(struct guardian *g, const struct spawn *command)
+static void run_enforcer(struct guardian *g, const struct spawn *command)
 {
     (void)pin_memory();
     for (;; sleep_until(g, next_due(g))) {
         handle_commands(g, mono_now_ms());
         g->killing |= mono_now_ms() >= kill_due(g);
-        if (g->killing && !command->enforce(command->arg) && g->alone) {
+        if (g->killing && !command->enforce(command->arg) && g->is_orphaned) {
             return;
         }
     }
 }
 
 /* Blocks until raftctl has ended, and discards its commands. */
-static void outlive_raftctl(const struct guardian *g)
+static void wait_for_raftctl_exit(const struct guardian *g)
 {
     struct guard_command o;
     ssize_t n;
@@ -526,18 +526,18 @@ static void outlive_raftctl(const struct guardian *g)
 
 [[noreturn]] static void guardian_run(struct guardian *g, const struct spawn *command, pid_t parent)
 {
-    settle_down(g, parent);
-    if (command->argv && !g->alone) {
+    set_up_guardian(g, parent);
+    if (command->argv && !g->is_orphaned) {
         guard_program(g, command);
     } else {
         become_guardian(g, command);
         close_others(g);
     }
     if (command->enforce) {
-        guard_others(g, command);
+        run_enforcer(g, command);
     }
     if (command->orphaned) {
-        outlive_raftctl(g);
+        wait_for_raftctl_exit(g);
         command->orphaned(command->arg);
     }
     _exit(0);

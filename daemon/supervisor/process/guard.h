@@ -52,7 +52,7 @@ enum guard_report_type {
     GUARD_STARTED, /* value: the program's process. It may not have called exec yet */
     GUARD_LATE,    /* the deadline passed before the exec: the program was not run */
     GUARD_NOT_RUN, /* value: errno of the exec */
-    GUARD_SILENCE, /* term_at passed, and the guardian ends the program */
+    GUARD_EXPIRED, /* term_at passed, and the guardian ends the program */
     GUARD_KILLING, /* SIGKILL was sent */
     GUARD_WAITING, /* a job has exited, and its descendants `names` still run. It may be repeated */
     GUARD_LEFTOVERS, /* the program has exited by itself with 0, and `names` are being stopped */
@@ -61,7 +61,7 @@ enum guard_report_type {
 };
 
 struct guard_report {
-    enum guard_report_type news;
+    enum guard_report_type type;
     int value;
     struct family_names names;
 };

@@ -12,7 +12,7 @@ enum { SWEEP_MS = 5 };
 
 /* Returns the time at which raftctl steps in if the guardian has not sent SIGKILL: half of the
  * safety margin after `kill_at`. */
-static uint64_t backstop(const struct deadline *d, uint64_t kill_at)
+static uint64_t fallback_kill_at(const struct deadline *d, uint64_t kill_at)
 {
     return kill_at + deadline_margin_ms(d) / 2;
 }
@@ -22,7 +22,7 @@ static struct guard_times times_of(const struct deadline *d)
     const uint64_t kill_at = deadline_kill_at(d);
 
     return (struct guard_times){
-        .term_at = deadline_term_at(d), .kill_at = kill_at, .die_at = backstop(d, kill_at)};
+        .term_at = deadline_term_at(d), .kill_at = kill_at, .die_at = fallback_kill_at(d, kill_at)};
 }
 
 int job_start(struct job *j, const struct spawn *command, const struct deadline *d)
@@ -52,7 +52,7 @@ void job_renew(struct job *j, const struct deadline *d)
 void job_stop(struct job *j, const struct deadline *d, uint64_t grace_ms, uint64_t now)
 {
     j->is_ending = true;
-    j->stop_by = backstop(d, now + grace_ms);
+    j->stop_by = fallback_kill_at(d, now + grace_ms);
     j->kill_by = mono_earlier(j->kill_by, j->stop_by);
     guard_set_grace(&j->guard, grace_ms);
     guard_stop(&j->guard);
@@ -72,9 +72,9 @@ static struct family_names printable(struct family_names names)
 
 static void take_report(struct job *j, const struct guard_report *r, uint64_t now)
 {
-    switch (r->news) {
+    switch (r->type) {
     case GUARD_FAILED:
-        j->failure = r->value;
+        j->start_errno = r->value;
         j->gone = true;
         break;
     case GUARD_STARTED:
@@ -84,10 +84,10 @@ static void take_report(struct job *j, const struct guard_report *r, uint64_t no
         j->late = true;
         break;
     case GUARD_NOT_RUN:
-        j->not_run = r->value;
+        j->exec_errno = r->value;
         break;
-    case GUARD_SILENCE:
-        j->silent = true;
+    case GUARD_EXPIRED:
+        j->has_expired = true;
         break;
     case GUARD_KILLING:
         j->killing = true;
@@ -117,10 +117,10 @@ static void take_report(struct job *j, const struct guard_report *r, uint64_t no
  * may be reused when the program is reaped. */
 static void kill_all(struct job *j)
 {
-    if (!j->forsaken && j->group && !j->is_idle) {
+    if (!j->guardian_died && j->group && !j->is_idle) {
         (void)kill(-j->group, SIGKILL);
     }
-    j->forsaken = true;
+    j->guardian_died = true;
     family_signal(&j->family, SIGKILL, 0);
     j->gone = family_reap(&j->family, 0) == 0;
 }
@@ -130,14 +130,14 @@ void job_turn(struct job *j, uint64_t now)
     struct guard_report r;
     int code = 0;
 
-    while (!j->forsaken && !j->gone && (code = guard_next(&j->guard, &r)) > 0) {
+    while (!j->guardian_died && !j->gone && (code = guard_next(&j->guard, &r)) > 0) {
         take_report(j, &r, now);
     }
-    if (!j->gone && (code < 0 || j->forsaken)) {
-        j->silent |= !j->forsaken && now >= j->kill_by; /* the guardian's timer has killed it */
+    if (!j->gone && (code < 0 || j->guardian_died)) {
+        j->has_expired |= !j->guardian_died && now >= j->kill_by; /* the guardian's timer has killed it */
         kill_all(j);
     } else if (!j->gone && now >= j->kill_by) {
-        j->silent = true; /* the guardian is stopped or gets no CPU time, so it cannot report */
+        j->has_expired = true; /* the guardian is stopped or gets no CPU time, so it cannot report */
         (void)kill(j->guard.pid, SIGKILL);
     }
 }
@@ -146,7 +146,7 @@ void job_turn(struct job *j, uint64_t now)
  * kill_all() has reaped it, so its id may belong to another process. */
 void job_end(struct job *j)
 {
-    if (j->forsaken) {
+    if (j->guardian_died) {
         (void)close(j->guard.fd);
     } else {
         guard_end(&j->guard);
@@ -157,10 +157,10 @@ void job_end(struct job *j)
 
 int job_fd(const struct job *j)
 {
-    return j->forsaken ? -1 : j->guard.fd;
+    return j->guardian_died ? -1 : j->guard.fd;
 }
 
 uint64_t job_due(const struct job *j, uint64_t now)
 {
-    return j->forsaken || now >= j->kill_by ? now + SWEEP_MS : j->kill_by;
+    return j->guardian_died || now >= j->kill_by ? now + SWEEP_MS : j->kill_by;
 }

@@ -20,7 +20,7 @@ static void mark_cut(struct last_line *line)
     line->is_cut = true;
 }
 
-void last_line_take(struct last_line *line, const char *text, size_t size)
+void last_line_feed(struct last_line *line, const char *text, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
         if (text[i] == '\n' || text[i] == '\r') {

@@ -15,7 +15,7 @@ struct last_line { /* holds only the line's beginning. All zeros if there is no 
     bool is_cut; /* it was too long, so `text` ends with an ellipsis */
 };
 
-void last_line_take(struct last_line *line, const char *text, size_t size); /* feeds more output */
+void last_line_feed(struct last_line *line, const char *text, size_t size); /* feeds more output */
 /* Returns the text of the recorded line of output. The cursor points into `line`. */
 struct cursor last_line_text(const struct last_line *line);
 /* Appends a comma and the line in quotes, if there is a line. */

@@ -55,7 +55,7 @@ static void spare(struct family *f, pid_t pid)
 
 /* Decides whether a leftover process is kept, or killed as a subshell or as one of too many with
  * its name. `earlier` is the number of processes that were spared before this check. */
-static enum leftover_class fate_of(const struct family *f, uint32_t earlier, const struct process *p,
+static enum leftover_class classify_leftover(const struct family *f, uint32_t earlier, const struct process *p,
                                   bool is_in_group)
 {
     uint32_t namesakes = 0;
@@ -71,7 +71,7 @@ static enum leftover_class fate_of(const struct family *f, uint32_t earlier, con
     return namesakes < NAMESAKES_MAX ? LEFTOVER_KEPT : LEFTOVER_SURPLUS;
 }
 
-struct leftovers leftovers_sort(struct family *f, pid_t shell, bool has_ended, bool may_stay)
+struct leftovers leftovers_classify(struct family *f, pid_t shell, bool has_ended, bool may_stay)
 {
     const uint32_t earlier = f->spared_count;
     struct leftovers found = {0};
@@ -88,7 +88,7 @@ struct leftovers leftovers_sort(struct family *f, pid_t shell, bool has_ended, b
         }
         const struct process p = process_of(f->pids[i]);
         const enum leftover_class fate =
-            may_stay ? fate_of(f, earlier, &p, is_in_group) : LEFTOVER_GUARDED;
+            may_stay ? classify_leftover(f, earlier, &p, is_in_group) : LEFTOVER_GUARDED;
         found.names[fate] = p.name;
         if (fate == LEFTOVER_KEPT) {
             spare(f, f->pids[i]);
@@ -103,7 +103,7 @@ void leftovers_drain(struct family *f, const struct spawn *how, int output)
     char text[4096];
 
     if (pid == 0) {
-        spawn_rename(how, "exec-drain");
+        spawn_set_title(how, "exec-drain");
         (void)dup2(output, STDIN_FILENO);
         (void)fcntl(STDIN_FILENO, F_SETFL, 0);
         spawn_close_from(STDOUT_FILENO);

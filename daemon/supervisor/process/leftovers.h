@@ -12,7 +12,7 @@ enum leftover_class {
     LEFTOVER_GUARDED,  /* killed, because it might be an instance of the lock's program or unit */
     LEFTOVER_SUBSHELL, /* a part of the script, such as its own timer */
     LEFTOVER_SURPLUS,  /* earlier checks have left too many with its name */
-    LEFTOVER_FATES,
+    LEFTOVER_CLASSES,
 };
 
 struct leftover_name {
@@ -20,13 +20,13 @@ struct leftover_name {
 };
 
 struct leftovers { /* the name of one process of each class; "" if there is none */
-    struct leftover_name names[LEFTOVER_FATES];
+    struct leftover_name names[LEFTOVER_CLASSES];
 };
 
 /* Classifies the processes that a check has left behind, and spares those that may stay. The caller
  * kills the others. `shell` leads the check's process group, and is not reaped yet. If it has not
  * ended, only the daemons that have left its group count. */
-struct leftovers leftovers_sort(struct family *f, pid_t shell, bool has_ended, bool may_stay);
+struct leftovers leftovers_classify(struct family *f, pid_t shell, bool has_ended, bool may_stay);
 
 /* Starts a process that discards what a check's daemons write to the pipe `output`, even after the
  * caller has ended. Otherwise SIGPIPE would end them. */

@@ -41,7 +41,7 @@ static bool is_ignored(int number)
     return sigaction(number, NULL, &now) == 0 && now.sa_handler == SIG_IGN;
 }
 
-static sigset_t those_of(size_t count)
+static sigset_t signal_set_of_rules(size_t count)
 {
     sigset_t set;
 
@@ -54,14 +54,14 @@ static sigset_t those_of(size_t count)
     return set;
 }
 
-sigset_t relay_ending(void)
+sigset_t relay_ending_signals(void)
 {
-    return those_of(RULES_ENDING);
+    return signal_set_of_rules(RULES_ENDING);
 }
 
 bool relay_is_ending(int number)
 {
-    const sigset_t ending = relay_ending();
+    const sigset_t ending = relay_ending_signals();
 
     return sigismember(&ending, number) == 1;
 }
@@ -84,7 +84,7 @@ static void add_reloads(sigset_t *set)
 
 int relay_open(struct relay *r, bool is_service)
 {
-    sigset_t ends = relay_ending();
+    sigset_t ends = relay_ending_signals();
 
     (void)sigemptyset(&r->idle);
     if (is_service) {
@@ -103,9 +103,9 @@ int relay_open(struct relay *r, bool is_service)
     return r->fd < 0 ? -errno : 0;
 }
 
-void relay_widen(struct relay *r)
+void relay_catch_all(struct relay *r)
 {
-    sigset_t all = those_of(RULES_COUNT);
+    sigset_t all = signal_set_of_rules(RULES_COUNT);
 
     while (sigtimedwait(&r->idle, NULL, &(struct timespec){0}) > 0) {
     }
@@ -119,9 +119,9 @@ void relay_widen(struct relay *r)
 
 /* Runs the front process: forwards signals to the keeper, and ends as the keeper does. The pipe
  * carries records in the format of a signalfd, so that relay_next() can read either. */
-[[noreturn]] static void be_front(const struct relay *r, pid_t keeper, int pipe)
+[[noreturn]] static void run_front(const struct relay *r, pid_t keeper, int pipe)
 {
-    sigset_t awaited = those_of(RULES_OF_FRONT), blocked;
+    sigset_t awaited = signal_set_of_rules(RULES_OF_FRONT), blocked;
     int status = 0;
 
     (void)sigaddset(&awaited, SIGCHLD);
@@ -152,7 +152,7 @@ int relay_split(struct relay *r, int keepers_fd)
     pid_t keeper = fork();
     if (keeper > 0) {
         (void)close(keepers_fd);
-        be_front(r, keeper, ends[1]);
+        run_front(r, keeper, ends[1]);
     }
     int code = keeper < 0 ? -errno : 0;
     (void)close(ends[1]);
@@ -227,7 +227,7 @@ static sigset_t only(int number)
     return one;
 }
 
-bool relay_take(int number)
+bool relay_consume_pending(int number)
 {
     const sigset_t one = only(number);
 
@@ -245,7 +245,7 @@ bool relay_take(int number)
     _exit(128 + number); /* the signal does not end the first process of a container */
 }
 
-bool relay_has_got(const struct relay *r, int number)
+bool relay_has_received(const struct relay *r, int number)
 {
     return sigismember(&r->seen, number) == 1 || is_pending(number);
 }
@@ -254,7 +254,7 @@ void relay_end_if_interrupted(const struct relay *r, int status)
 {
     int number = status - 128;
 
-    if ((number == SIGINT || number == SIGQUIT) && relay_has_got(r, number)) {
+    if ((number == SIGINT || number == SIGQUIT) && relay_has_received(r, number)) {
         relay_end_by(number);
     }
 }

@@ -1,6 +1,6 @@
 /* relay.h - the signals that `raftctl exec` receives and passes on to the program it runs.
  *
- * relay_open() and relay_widen() block them. A blocked signal waits until relay_next() reads it
+ * relay_open() and relay_catch_all() block them. A blocked signal waits until relay_next() reads it
  * from a descriptor, so it is not lost. relay_rule() says what the program gets for it. A signal
  * that was ignored when raftctl started stays ignored.
  *
@@ -22,20 +22,20 @@ struct relay {
     int fd;        /* readable when relay_next() has a signal */
     sigset_t mask; /* the signal mask before relay_open() */
     sigset_t seen; /* relay_next() has returned these */
-    sigset_t idle; /* these are dropped until relay_widen() */
+    sigset_t idle; /* these are dropped until relay_catch_all() */
 };
 
 /* Returns the set of signals that end raftctl: HUP, INT, QUIT and TERM, unless they are ignored. */
-sigset_t relay_ending(void);
+sigset_t relay_ending_signals(void);
 bool relay_is_ending(int number);
 /* Begins to catch the signals that end raftctl. For a waiting service, signals that only ask for a
  * reload are dropped. Returns 0, or -errno. */
 int relay_open(struct relay *r, bool is_service);
 /* Begins to catch all signals that are forwarded, because a program is about to run. */
-void relay_widen(struct relay *r);
+void relay_catch_all(struct relay *r);
 
 /* Forks raftctl into a front process for the shell's job control, and a keeper that does the work.
- * Call it after relay_widen(). Returns 0 in the keeper, or -errno if the fork fails. The front
+ * Call it after relay_catch_all(). Returns 0 in the keeper, or -errno if the fork fails. The front
  * closes `keepers_fd`, and ends as the keeper does. */
 int relay_split(struct relay *r, int keepers_fd);
 
@@ -51,10 +51,10 @@ int relay_next(struct relay *r);
 int relay_next_ending(struct relay *r);
 /* Consumes this blocked signal, and returns false if it is not pending. In the keeper, true means
  * that the signal from relay_next() was sent to both the front and the keeper. */
-bool relay_take(int number);
+bool relay_consume_pending(int number);
 
 /* Returns true if raftctl has received this signal, even if it is still pending. */
-bool relay_has_got(const struct relay *r, int number);
+bool relay_has_received(const struct relay *r, int number);
 
 /* When raftctl gets the signal `number`, the program gets `first` and, unless it is 0, `then`. */
 struct relay_rule {

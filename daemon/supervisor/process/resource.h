@@ -3,7 +3,7 @@
  *
  * No function of a resource waits, and none changes the supervisor. Each may make one report
  * (supervisor/rules/events.h). The command line is overwritten when the program starts
- * (spawn_rename()), so a resource copies the texts that it needs after that. Threads: one. */
+ * (spawn_set_title()), so a resource copies the texts that it needs after that. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_PROCESS_RESOURCE_H
 #define RAFTD_SUPERVISOR_PROCESS_RESOURCE_H
 
@@ -17,10 +17,10 @@ struct resource_context { /* what the resources and the connection to raftd shar
     const struct supervisor *supervisor;
     const struct ctl *ctl;
     const struct invocation *inv;
-    const char *around; /* the inherited RAFTD_HELD: "CLUSTER:FENCE," for each enclosing lock */
-    struct spawn how;   /* the settings for child processes, without a program */
+    const char *enclosing_locks; /* the inherited RAFTD_HELD: "CLUSTER:FENCE," for each enclosing lock */
+    struct spawn spawn;   /* the settings for child processes, without a program */
     struct relay relay;
-    struct guard stand_in; /* the guardian until the program starts */
+    struct guard queue_guard; /* the guardian until the program starts */
     struct job job;
     struct client *client; /* the connection to raftd; NULL if it is closed */
     /* raftctl's control group when it got the claim; "" if none */

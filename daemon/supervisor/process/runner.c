@@ -58,7 +58,7 @@ static int execute(const struct runner_task *t, pid_t parent)
     char *const *argv; /* the type for execvpe(), which does not change them */
 
     memcpy((void *)&argv, (const void *)&t->argv, sizeof argv);
-    if (!t->outlives_parent && !spawn_end_with(parent)) {
+    if (!t->outlives_parent && !spawn_die_with_parent(parent)) {
         return ESRCH;
     }
     set_signals(t);
@@ -176,7 +176,7 @@ void runner_start(struct runner *r, const struct runner_task *task)
 
 /* Reads one piece of the script's output, and closes the descriptor at its end. It reads only once,
  * so that a script that never stops writing still reaches its time limit. */
-static void take_output(struct runner *r, int *fd, struct last_line *line)
+static void read_output(struct runner *r, int *fd, struct last_line *line)
 {
     static char piece[PIECE_SIZE];
     const ssize_t size = *fd < 0 ? -1 : read(*fd, piece, sizeof piece);
@@ -185,7 +185,7 @@ static void take_output(struct runner *r, int *fd, struct last_line *line)
         fd_close(*fd);
         *fd = -1;
     } else if (size > 0) {
-        last_line_take(line, piece, (size_t)size);
+        last_line_feed(line, piece, (size_t)size);
         if (r->task.text) {
             buf_put(r->task.text, piece, (size_t)size);
         }
@@ -229,7 +229,7 @@ bool runner_step(struct runner *r)
     }
     poll_exit(r);
     for (int i = 0; i < RUNNER_STREAMS; i++) {
-        take_output(r, &r->pipes[i], &r->lines[i]);
+        read_output(r, &r->pipes[i], &r->lines[i]);
     }
     if (!r->has_ended && mono_now_ms() >= r->due) {
         reach_limit(r);
@@ -237,7 +237,7 @@ bool runner_step(struct runner *r)
     return r->has_ended || (r->end.is_late && !r->task.has_grace);
 }
 
-void runner_limit(struct runner *r, uint64_t ms)
+void runner_shorten_limit(struct runner *r, uint64_t ms)
 {
     if (!r->end.is_late) {
         r->due = mono_earlier(r->due, mono_now_ms() + ms);
@@ -298,15 +298,15 @@ static void end_processes(const struct runner *r)
     }
 }
 
-static void take_last_output(struct runner *r)
+static void read_last_output(struct runner *r)
 {
     if (r->file >= 0 && lseek(r->file, -PIECE_SIZE, SEEK_END) < 0) {
         (void)lseek(r->file, 0, SEEK_SET);
     }
-    take_output(r, &r->file, &r->lines[RUNNER_OUT]);
+    read_output(r, &r->file, &r->lines[RUNNER_OUT]);
     fd_close(r->file);
     for (int i = 0; i < RUNNER_STREAMS; i++) {
-        take_output(r, &r->pipes[i], &r->lines[i]);
+        read_output(r, &r->pipes[i], &r->lines[i]);
         fd_close(r->pipes[i]);
     }
 }
@@ -320,7 +320,7 @@ void runner_finish(struct runner *r)
         end_processes(r);
         (void)!read(r->error_pipe, &r->end.error, sizeof r->end.error);
     }
-    take_last_output(r);
+    read_last_output(r);
     fd_close(r->pidfd);
     fd_close(r->error_pipe);
     r->end.signal = r->has_ended ? r->end.signal : SIGKILL;

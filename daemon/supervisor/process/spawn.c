@@ -14,7 +14,7 @@
 #include "base/mono.h"
 #include "supervisor/process/relay.h"
 
-void spawn_rename(const struct spawn *s, const char *name)
+void spawn_set_title(const struct spawn *s, const char *name)
 {
     (void)prctl(PR_SET_NAME, name, 0, 0, 0);
     if (s->title) {
@@ -50,16 +50,16 @@ void spawn_close_from(int first)
  * The signals are still blocked. One that is ignored, as under nohup, must not end the wait. */
 [[noreturn]] static void idle(const struct spawn *s)
 {
-    const sigset_t ending = relay_ending();
+    const sigset_t ending = relay_ending_signals();
 
-    spawn_rename(s, "exec-idle");
+    spawn_set_title(s, "exec-idle");
     spawn_close_from(0);
     while (sigwaitinfo(&ending, NULL) < 0) {
     }
     _exit(0);
 }
 
-bool spawn_end_with(pid_t parent)
+bool spawn_die_with_parent(pid_t parent)
 {
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     return getppid() == parent;
@@ -67,7 +67,7 @@ bool spawn_end_with(pid_t parent)
 
 int spawn_exec(const struct spawn *s, pid_t parent, uint64_t deadline)
 {
-    if (!spawn_end_with(parent)) {
+    if (!spawn_die_with_parent(parent)) {
         _exit(spawn_status(ESRCH));
     }
     if (!s->argv[0]) {

@@ -22,7 +22,7 @@ struct spawn {
     /* If the program exits by itself with 0, the guardian waits for the descendants in its session
      * before it stops the others. */
     bool is_job;
-    /* raftctl's command line in memory, or NULL. See spawn_rename(). */
+    /* raftctl's command line in memory, or NULL. See spawn_set_title(). */
     char *title;
     size_t title_size;
     /* Runs in the guardian if raftctl has died, when no process of the program is left. It has a
@@ -37,14 +37,14 @@ struct spawn {
 
 /* Gives this process another name, so that pkill and pkill -f find only raftctl itself. This
  * overwrites the command line, and so the strings of argv. */
-void spawn_rename(const struct spawn *s, const char *name);
+void spawn_set_title(const struct spawn *s, const char *name);
 
 /* Closes this descriptor and all higher ones, also where close_range() is missing or forbidden. */
 void spawn_close_from(int first);
 
 /* Makes the kernel kill this process when `parent` ends. Returns false if the parent has already
  * ended, so that no signal will come. */
-bool spawn_end_with(pid_t parent);
+bool spawn_die_with_parent(pid_t parent);
 
 /* Executes the program, unless `deadline` has passed. The program is killed when `parent` ends.
  * Returns only on failure, with an errno, or ETIME if it was too late. */

@@ -9,7 +9,7 @@
 
 /* Sets up the signals, session and descriptors of a new subprocess. Returns false on failure. The
  * subprocess gets SIGCONT when raftctl dies, in case it was stopped. */
-static bool settle_down(int socket)
+static bool set_up_subprocess(int socket)
 {
     sigset_t all;
 
@@ -32,7 +32,7 @@ int subprocess_start(struct subprocess *a, void (*run)(void *arg), void *arg)
     const int error = errno;
 
     if (pid == 0) {
-        if (settle_down(ends[1])) {
+        if (set_up_subprocess(ends[1])) {
             run(arg);
         }
         _exit(0);
@@ -61,7 +61,7 @@ int subprocess_next(const struct subprocess *a, void *message, size_t size)
     return n < 0 && errno == EAGAIN ? 0 : -EPIPE;
 }
 
-void subprocess_dismiss(const struct subprocess *a)
+void subprocess_ask_to_exit(const struct subprocess *a)
 {
     if (a->pid) {
         (void)shutdown(a->socket, SHUT_WR);

@@ -17,7 +17,7 @@ struct subprocess {
     int socket;
 };
 
-/* Forks a subprocess that calls `run` with all signals blocked. `run` calls spawn_rename() when it
+/* Forks a subprocess that calls `run` with all signals blocked. `run` calls spawn_set_title() when it
  * has copied what it needs. Returns 0, or -errno. */
 int subprocess_start(struct subprocess *a, void (*run)(void *arg), void *arg);
 void subprocess_send(const struct subprocess *a, const void *message,
@@ -25,7 +25,7 @@ void subprocess_send(const struct subprocess *a, const void *message,
 /* Receives the subprocess's next message without blocking. Returns 1 for a message, 0 if there is
  * none now, or -EPIPE if the subprocess has ended. */
 int subprocess_next(const struct subprocess *a, void *message, size_t size);
-void subprocess_dismiss(const struct subprocess *a); /* asks it to finish its work and exit */
+void subprocess_ask_to_exit(const struct subprocess *a); /* asks it to finish its work and exit */
 void subprocess_end(struct subprocess *a);           /* kills and reaps it, if there is one */
 
 #endif

@@ -18,7 +18,7 @@ void attach_init(struct attach *a, const struct attach_rules *rules, bool is_her
 
 /* Applies new settings after a reload. A shorter timeout starts anew, so that it does not fail a
  * holder for time that has passed under the longer timeout. */
-void attach_retune(struct attach *a, const struct attach_rules *rules, mono_ms now)
+void attach_set_rules(struct attach *a, const struct attach_rules *rules, mono_ms now)
 {
     if (rules->timeout_ms < a->rules.timeout_ms) {
         a->away_since = now;
@@ -39,7 +39,7 @@ uint64_t attach_call_ms(const struct attach *a)
     return attach_timeout_ms(a) / 3;
 }
 
-static void ask_later(struct attach *a, mono_ms now)
+static void schedule_where_call(struct attach *a, mono_ms now)
 {
     (void)retry_later(&a->ask, now, PAUSE_MS_MIN, a->rules.interval_ms);
 }
@@ -60,12 +60,12 @@ void attach_release(struct attach *a, mono_ms now)
     a->holds = a->is_move_next = false;
     a->call = ATTACH_NO_CALL;
     a->ask.last_ms = 0;
-    ask_later(a, now);
+    schedule_where_call(a, now);
 }
 
 /* Schedules a `where` call for a planned move, as early as the rate limit allows (A10, A11). Does
  * nothing if a call is running, because its answer is fresh enough. */
-static void consult(struct attach *a, mono_ms now)
+static void schedule_consultation(struct attach *a, mono_ms now)
 {
     if (!a->call) {
         const bool has_budget = a->budget_at <= now + CONSULT_BURST_MS;
@@ -81,7 +81,7 @@ enum attach_call attach_step(struct attach *a, const struct attach_facts *facts,
         a->away_since = now;
     }
     if (facts->consultation != a->facts.consultation && a->consulted == a->facts.consultation) {
-        consult(a, now);
+        schedule_consultation(a, now);
     }
     a->facts = *facts;
     if (!a->holds && facts->is_served_elsewhere) { /* A7 */
@@ -103,30 +103,30 @@ static void await_arrival(struct attach *a, mono_ms now)
     const uint64_t pause_ms = max_u64((now - a->away_since) / 8, PAUSE_MS_MIN);
 
     a->ask = (struct retry){.at = now + min_u64(pause_ms, a->rules.interval_ms)};
-    if (a->is_heard) {
+    if (a->is_answered) {
         a->is_move_next = now >= a->move.at;
         a->ask.at = mono_earlier(a->ask.at, a->move.at);
     }
 }
 
-static void take_where(struct attach *a, enum attach_answer answer, mono_ms now)
+static void record_where_answer(struct attach *a, enum attach_answer answer, mono_ms now)
 {
-    const bool was_here = a->is_here, was_heard = a->is_heard;
+    const bool was_here = a->is_here, was_heard = a->is_answered;
 
     a->has_asked = true;
     a->consulted = a->facts.consultation;
-    a->is_heard = answer != ATTACH_NO_ANSWER;
-    a->is_here = a->is_heard ? answer == ATTACH_HERE : was_here; /* A2 */
+    a->is_answered = answer != ATTACH_NO_ANSWER;
+    a->is_here = a->is_answered ? answer == ATTACH_HERE : was_here; /* A2 */
     if (was_here) {
         a->away_since = now;
     }
-    if (a->is_heard != was_heard) {
+    if (a->is_answered != was_heard) {
         a->ask.last_ms = 0;
     }
     if (a->holds && !a->is_here) {
         await_arrival(a, now);
-    } else if (!a->is_heard || a->holds || (was_here && a->is_here)) { /* A1, A4 */
-        ask_later(a, now);
+    } else if (!a->is_answered || a->holds || (was_here && a->is_here)) { /* A1, A4 */
+        schedule_where_call(a, now);
     } else {
         a->ask.at = now + a->rules.interval_ms;
     }
@@ -135,11 +135,11 @@ static void take_where(struct attach *a, enum attach_answer answer, mono_ms now)
     }
 }
 
-void attach_take(struct attach *a, enum attach_answer answer, mono_ms now)
+void attach_record_answer(struct attach *a, enum attach_answer answer, mono_ms now)
 {
     rd_assert(a->call);
     if (a->call == ATTACH_WHERE) {
-        take_where(a, answer, now);
+        record_where_answer(a, answer, now);
     } else {
         (void)retry_later(&a->move, now, PAUSE_MS_MIN, max_u64(attach_call_ms(a), PAUSE_MS_MIN));
     }
@@ -160,7 +160,7 @@ enum attach_status attach_evaluate(const struct attach *a, mono_ms now)
     if (a->holds) {
         return a->is_here ? ATTACH_ARRIVED : now < fails_at(a) ? ATTACH_AWAY : ATTACH_FAILED;
     }
-    if (a->is_heard || a->is_here) { /* A1, A2 */
+    if (a->is_answered || a->is_here) { /* A1, A2 */
         return ATTACH_FIT;
     }
     return a->has_asked ? ATTACH_UNFIT : ATTACH_UNKNOWN;

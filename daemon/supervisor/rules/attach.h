@@ -32,12 +32,12 @@ struct attach_facts {    /* from the supervisor */
     uint64_t timeouts;        /* consecutive earlier holders whose attach has timed out */
 };
 
-struct attach { /* read-only for callers; attach_retune() changes `rules` */
+struct attach { /* read-only for callers; attach_set_rules() changes `rules` */
     struct attach_rules rules;
     struct attach_facts facts;
     bool holds;
     bool is_here;             /* the provider's last answer, possibly from the cache file */
-    bool has_asked, is_heard; /* a `where` call has ended; the last such call was answered */
+    bool has_asked, is_answered; /* a `where` call has ended; the last such call was answered */
     bool is_move_next;
     enum attach_call call; /* the running call */
     struct retry ask, move;
@@ -48,7 +48,7 @@ struct attach { /* read-only for callers; attach_retune() changes `rules` */
 };
 
 void attach_init(struct attach *a, const struct attach_rules *rules, bool is_here);
-void attach_retune(struct attach *a, const struct attach_rules *rules, mono_ms now);
+void attach_set_rules(struct attach *a, const struct attach_rules *rules, mono_ms now);
 
 /* Record that this host has become the holder, or has stopped being the holder. In both cases the
  * caller has to kill the running call and discard its result. */
@@ -56,12 +56,12 @@ void attach_hold(struct attach *a, mono_ms now);
 void attach_release(struct attach *a, mono_ms now);
 
 /* Returns the call of the script that has to start now, or ATTACH_NO_CALL. The caller kills the
- * script after attach_call_ms(), and reports the result with attach_take(). */
+ * script after attach_call_ms(), and reports the result with attach_record_answer(). */
 enum attach_call attach_step(struct attach *a, const struct attach_facts *facts, mono_ms now);
 uint64_t attach_timeout_ms(const struct attach *a); /* the current timeout, with back-off */
 uint64_t attach_call_ms(const struct attach *a);
 /* ignores the answer to a `move` */
-void attach_take(struct attach *a, enum attach_answer answer, mono_ms now);
+void attach_record_answer(struct attach *a, enum attach_answer answer, mono_ms now);
 
 /* Return the attach status, and the time at which the next step is due. Call both after
  * attach_step(). */

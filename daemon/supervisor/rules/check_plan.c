@@ -44,7 +44,7 @@ enum check_plan_status check_plan_record_result(struct check_plan *p, bool has_p
         return CHECK_GOOD;
     }
     if (is_starting(p)) {
-        return CHECK_EXCUSED;
+        return CHECK_STILL_STARTING;
     }
     if (!p->failures) { /* the program may have broken at any time between the two checks */
         p->broke_at = p->before_at + (p->last_at - p->before_at) / 2;

@@ -28,7 +28,7 @@ struct check_plan {
 
 enum check_plan_status {
     CHECK_GOOD,
-    CHECK_EXCUSED, /* the check failed while the program is starting */
+    CHECK_STILL_STARTING, /* the check failed while the program is starting */
     CHECK_SUSPECT,
     CHECK_FAILED,
 };

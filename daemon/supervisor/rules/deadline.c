@@ -14,7 +14,7 @@ uint64_t deadline_due(const struct deadline *d)
     return d->open || d->lost ? UINT64_MAX : d->ask_at;
 }
 
-void deadline_wake(struct deadline *d)
+void deadline_ask_now(struct deadline *d)
 {
     d->ask_at = 0;
 }
@@ -30,7 +30,7 @@ void deadline_asked(struct deadline *d, uint64_t now)
     d->asked_at = now;
     d->stalled_ms[1] = d->stalled_ms[0];
     d->stalled_ms[0] = 0;
-    d->ask_at = UINT64_MAX; /* a later deadline_wake() schedules another request */
+    d->ask_at = UINT64_MAX; /* a later deadline_ask_now() schedules another request */
 }
 
 void deadline_lose(struct deadline *d)
@@ -41,12 +41,12 @@ void deadline_lose(struct deadline *d)
 void deadline_skip_answer(struct deadline *d)
 {
     d->open = false;
-    deadline_wake(d);
+    deadline_ask_now(d);
 }
 
 void deadline_keep_alive(struct deadline *d, uint64_t remaining_ms, uint64_t now)
 {
-    uint64_t at = d->asked_at + ttl_pace_ms(remaining_ms, d->is_short) / (d->asks_twice ? 2 : 1);
+    uint64_t at = d->asked_at + ttl_renewal_interval_ms(remaining_ms, d->is_short) / (d->renews_twice_as_often ? 2 : 1);
     uint64_t earliest = now + DEADLINE_PACE_MS;
 
     deadline_ask_by(d, mono_later(at, earliest));
@@ -54,7 +54,7 @@ void deadline_keep_alive(struct deadline *d, uint64_t remaining_ms, uint64_t now
 
 /* Extends the claim to `remaining_ms` after the request was sent. Never shortens it, because an
  * earlier claim stays valid. */
-static void extend(struct deadline *d, uint64_t remaining_ms)
+static void extend_claim(struct deadline *d, uint64_t remaining_ms)
 {
     uint64_t ends_at = d->asked_at + remaining_ms;
 
@@ -62,16 +62,16 @@ static void extend(struct deadline *d, uint64_t remaining_ms)
     d->ends_at = mono_later(ends_at, d->ends_at);
 }
 
-static enum deadline_decision begin(struct deadline *d, const struct deadline_answer *a,
+static enum deadline_decision begin_claim(struct deadline *d, const struct deadline_answer *a,
                                    uint64_t now)
 {
     d->longest_ms = d->ends_at = 0;
-    extend(d, a->remaining_ms);
+    extend_claim(d, a->remaining_ms);
     deadline_keep_alive(d, a->remaining_ms, now);
     if (now >= deadline_term_at(d)) { /* the program would get SIGTERM as soon as it runs */
         return DEADLINE_NONE;
     }
-    if (now + d->least_ms > d->ends_at) {
+    if (now + d->min_claim_ms > d->ends_at) {
         return DEADLINE_NONE;
     }
     d->fence = a->fence;
@@ -88,15 +88,15 @@ enum deadline_decision deadline_answered(struct deadline *d, const struct deadli
         return DEADLINE_LOST;
     }
     if (d->fence == 0) {
-        return leads ? begin(d, a, now) : DEADLINE_NONE;
+        return leads ? begin_claim(d, a, now) : DEADLINE_NONE;
     }
     if (!leads || a->fence != d->fence) {
         d->lost = true;
         return DEADLINE_LOST;
     }
-    extend(d, a->remaining_ms);
+    extend_claim(d, a->remaining_ms);
     deadline_keep_alive(d, a->remaining_ms, now);
-    return DEADLINE_GOES_ON;
+    return DEADLINE_CONTINUES;
 }
 
 static uint64_t before(uint64_t at, uint64_t ms)
@@ -121,7 +121,7 @@ uint64_t deadline_kill_at(const struct deadline *d)
  * the rest to answer. */
 uint64_t deadline_term_at(const struct deadline *d)
 {
-    uint64_t pace_ms = ttl_pace_ms(d->longest_ms, d->is_short);
+    uint64_t pace_ms = ttl_renewal_interval_ms(d->longest_ms, d->is_short);
 
     return before(deadline_kill_at(d), min_u64(pace_ms, d->grace_ms));
 }
@@ -130,7 +130,7 @@ uint64_t deadline_unanswered_ms(const struct deadline *d, uint64_t now)
 {
     uint64_t open_ms = d->open ? now - d->asked_at : 0;
 
-    return open_ms >= ttl_pace_ms(d->longest_ms, d->is_short) ? open_ms : 0;
+    return open_ms >= ttl_renewal_interval_ms(d->longest_ms, d->is_short) ? open_ms : 0;
 }
 
 /* Returns for how many ms raftctl was stalled if that explains a missed renewal, and otherwise 0. A

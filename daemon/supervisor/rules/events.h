@@ -43,9 +43,9 @@ enum query_type {
 struct query {
     enum query_type type;
     uint64_t lease, ttl_ms;
-    uint64_t only_entry; /* remove the lease only if its key has this revision; 0: in any case */
+    uint64_t only_if_revision; /* remove the lease only if its key has this revision; 0: in any case */
     uint32_t linger_ms;  /* how long a resource can remain after all processes have ended */
-    bool names_group;    /* raftd may end the lease when raftctl's control group is empty */
+    bool binds_to_cgroup;    /* raftd may end the lease when raftctl's control group is empty */
     bool runs;           /* all resources are ready */
     bool has_paused;     /* a holder has left its units and its check to the operator */
     bool stops;          /* a holder is stopping its resources */
@@ -58,7 +58,7 @@ struct query {
     bool is_check_failing, is_proven, is_tried, is_stuck;
     uint64_t confirms; /* the `choice` that this standby confirms; 0 if none */
     const char *why;   /* why the host is outside the queue, stuck, failing or not ready; or "" */
-    const char *public_why; /* as in struct trouble */
+    const char *public_reason; /* as in struct trouble */
 };
 
 struct query_answer { /* raftd's response to a query, or a message of a stream */
@@ -76,7 +76,7 @@ struct query_answer { /* raftd's response to a query, or a message of a stream *
     const char *stop_limit; /* the setting that cuts the grace period short; NULL if none */
     bool is_awaited;        /* a step-down waits until the resources are ready */
     bool is_evicted;        /* the lease is no longer renewed, but has not expired yet */
-    bool is_drained, is_outdone, is_preferred; /* see "Notes" in proto/PROTOCOL.md */
+    bool is_drained, has_better_candidate, is_preferred; /* see "Notes" in proto/PROTOCOL.md */
     bool is_last_resort;                       /* no other host would be a better holder */
     uint64_t failures;
     uint64_t attach_timeouts; /* consecutive earlier holders whose attach has timed out */
@@ -89,12 +89,12 @@ struct query_answer { /* raftd's response to a query, or a message of a stream *
 struct trouble {
     int code;         /* a negative error code; 0 if there is no error */
     int status;       /* the exit status; 0 for the default */
-    bool may_pass;    /* the error is transient, so a retry may succeed */
+    bool is_transient;    /* the error is transient, so a retry may succeed */
     bool is_routine;  /* nothing was lost, so users are not shown the code */
     const char *text; /* may be NULL */
     /* If `text` may quote a script, a file or a process, this is a constant that raftd shows to
      * unprivileged users instead. NULL if `text` is public. */
-    const char *public_why;
+    const char *public_reason;
     enum ending ending;
     const struct cause *cause; /* reported to raftd; NULL if the resource gives no cause */
     uint32_t failing_ms;       /* as in struct instance_facts */
@@ -106,7 +106,7 @@ enum fitness_status { FITNESS_FIT, FITNESS_UNKNOWN, FITNESS_UNFIT };
 struct fitness {
     enum fitness_status status;
     const char *why;        /* NULL unless the host is FITNESS_UNFIT */
-    const char *public_why; /* as in struct trouble */
+    const char *public_reason; /* as in struct trouble */
 };
 
 struct reloaded_settings {
@@ -139,7 +139,7 @@ enum event_type {
      * transient and the program has not started, raftctl then waits outside the queue */
     EVENT_FAILED,
     /* the check that started at `began` has failed with `trouble`; the holder is not ready */
-    EVENT_AILS,
+    EVENT_CHECK_FAILED,
     EVENT_STUCK, /* the resource does not stop; trouble.text says what is left of it */
     EVENT_ENDS,  /* the resource's work is done or not needed. It still has to be stopped */
     /* the deadline has passed, so the resource's enforcer ends it. May have trouble.text */
@@ -160,7 +160,7 @@ struct supervisor_event {
     const char *check_error; /* EVENT_FITNESS: why the check fails on this standby; or NULL */
     bool has_passed; /* EVENT_FITNESS: the standby's check has passed, not only at its first run */
     bool leads;      /* EVENT_FITNESS: the check of a lock that follows the leader passes */
-    /* EVENT_FITNESS: the check has failed, not only at its first run. EVENT_AILS: the check has
+    /* EVENT_FITNESS: the check has failed, not only at its first run. EVENT_CHECK_FAILED: the check has
      * reached the holder's limit of failures. The checks continue */
     bool has_failed;
     uint64_t consulted; /* EVENT_FITNESS: the number of the last consultation that has ended */

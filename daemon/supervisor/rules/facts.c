@@ -62,7 +62,7 @@ static void record_end_cause(const struct step *x)
     f->has_ended = t->has_end_cause = true;
 }
 
-void facts_follow(const struct step *x)
+void facts_update(const struct step *x)
 {
     if (!x->t->started || x->t->has_end_cause) {
         return;

@@ -7,6 +7,6 @@
 
 /* Updates the recorded cause of the instance's failure or end. Call it in each step, after the
  * event was handled and before anything is sent. */
-void facts_follow(const struct step *x);
+void facts_update(const struct step *x);
 
 #endif

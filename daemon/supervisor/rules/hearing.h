@@ -2,7 +2,7 @@
  * of a switch, which still names the previous holder.
  *
  * The first round is one broadcast. After an answer, each round also has one probe to the MAC in that
- * answer, and HEARING_DECOYS probes to a MAC that no other host has. So the answers number:
+ * answer, and PROBE_ROUND_DECOYS probes to a MAC that no other host has. So the answers number:
  *
  *                                      the address is unused      a host has it
  *      a plain switch                           0                       2
@@ -17,7 +17,7 @@
 
 #include <stdint.h>
 
-enum { HEARING_DECOYS = 3 };
+enum { PROBE_ROUND_DECOYS = 3 };
 
 struct mac {
     uint8_t bytes[6];
@@ -29,18 +29,18 @@ enum probe_reply {
     PROBE_REPLY_PROOF,  /* a packet that only a host with the address sends */
 };
 
-enum probe_round_result { HEARD_NO_HOST, HEARD_UNCLEAR, HEARD_HOST };
+enum probe_round_result { PROBE_ROUND_NO_HOST, PROBE_ROUND_UNCLEAR, PROBE_ROUND_HOST };
 
 struct probe_round {        /* the state of probing one address; starts as all zeros */
     struct mac asked;   /* the MAC in the last reply */
-    struct mac speaker; /* the MAC that messages name */
-    bool asks_one;      /* the round has the probe to `asked`, and the decoys */
+    struct mac responder; /* the MAC that messages name */
+    bool has_unicast_probes;      /* the round has the probe to `asked`, and the decoys */
     bool pings;         /* the round has a ping */
     uint32_t answers;   /* this field and the next three apply to the current round */
-    bool has_own, has_proof, has_second;
+    bool has_own, has_proof, has_second_mac;
 };
 
 void probe_round_add_reply(struct probe_round *h, enum probe_reply reply, struct mac from);
-enum probe_round_result hearing_end_round(struct probe_round *h);
+enum probe_round_result probe_round_end(struct probe_round *h);
 
 #endif

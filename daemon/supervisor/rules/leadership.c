@@ -13,7 +13,7 @@ enum {
 
 /* Sends `hold`, and opens the `watch` stream if none is open. `hold` comes first, so that raftd
  * also treats claims in the stream as held until `release`. */
-static void ask(const struct step *x)
+static void send_request(const struct step *x)
 {
     step_send(x, (struct query){.type = QUERY_HOLD,
                                 .has_failed_check = x->t->ending == ENDING_CHECK_FAILED});
@@ -23,7 +23,7 @@ static void ask(const struct step *x)
     }
 }
 
-static void take_news(const struct step *x)
+static void handle_stream_message(const struct step *x)
 {
     const struct query_answer *a = &x->in->answer;
     const bool has_entered = x->s->is_duplicate && !a->is_duplicate;
@@ -33,14 +33,14 @@ static void take_news(const struct step *x)
     x->s->is_duplicate = a->is_duplicate;
     STEP_PRINT(x->s->where, "%s", a->where);
     if (x->t->deadline.fence || a->holds || has_entered) {
-        deadline_wake(&x->t->deadline);
+        deadline_ask_now(&x->t->deadline);
     }
 }
 
-static enum deadline_decision take_claim(const struct step *x)
+static enum deadline_decision handle_claim(const struct step *x)
 {
     const struct query_answer *a = &x->in->answer;
-    const enum deadline_decision decision = step_take_claim(x);
+    const enum deadline_decision decision = step_apply_claim(x);
 
     x->t->is_asked |= a->is_asked;
     if (a->stop_limit) {
@@ -56,7 +56,7 @@ static enum deadline_decision take_claim(const struct step *x)
 
 /* Handles a refused `hold` by recording the claim as lost: raftd is stopping and renews no claim.
  * The connection stays open for the release. */
-static enum deadline_decision take_refusal(const struct step *x)
+static enum deadline_decision handle_refusal(const struct step *x)
 {
     STEP_PRINT(x->s->where, "%s", x->in->trouble.text);
     deadline_skip_answer(&x->t->deadline);
@@ -64,18 +64,18 @@ static enum deadline_decision take_refusal(const struct step *x)
     return DEADLINE_LOST;
 }
 
-static bool take(const struct step *x, enum deadline_decision *out)
+static bool handle_answer(const struct step *x, enum deadline_decision *out)
 {
     const struct query_answer *a = &x->in->answer;
     const bool is_refused = x->in->trouble.code != 0;
 
     if (a->to == QUERY_WATCH && a->where) {
-        take_news(x);
+        handle_stream_message(x);
     } else if (a->to == QUERY_HOLD && is_refused && x->t->deadline.fence) {
-        *out = take_refusal(x);
+        *out = handle_refusal(x);
         return true;
     } else if (a->to == QUERY_HOLD && !is_refused && x->t->deadline.open) {
-        *out = take_claim(x);
+        *out = handle_claim(x);
     }
     return !is_refused;
 }
@@ -87,10 +87,10 @@ static enum ending ending_of(const struct step *x)
 {
     const struct tenure *t = x->t;
 
-    if (t->deadline.lost && !t->is_asked && (t->stopped_at || !supervisor_has_program(x->s))) {
+    if (t->deadline.lost && !t->is_asked && (t->stopped_at || !supervisor_has_started_program(x->s))) {
         return ENDING_DIED;
     }
-    return t->ending || supervisor_has_program(x->s) ? t->ending : ENDING_STOPPED;
+    return t->ending || supervisor_has_started_program(x->s) ? t->ending : ENDING_STOPPED;
 }
 
 /* Advances the release of the claim, and returns true when it is over. First waits for the answer
@@ -121,17 +121,17 @@ static bool release(const struct step *x)
 }
 
 const struct claim_kind claim_of_leadership = {
-    .ask = ask,
-    .take = take,
+    .send_request = send_request,
+    .handle_answer = handle_answer,
     .release = release,
     .lost_code = -RD_ENOT_LEADER,
     .moved_code = -RD_ENOT_LEADER,
     .retry_ms_max = 1000,
-    .what = "leadership",
-    .holds = "this node leads",
-    .lacks = "this node does not lead",
-    .asked = "this node hands over or stops, see raftctl history",
-    .silence = "raftd has not answered",
+    .noun = "leadership",
+    .held_text = "this node leads",
+    .not_held_text = "this node does not lead",
+    .step_down_text = "this node hands over or stops, see raftctl history",
+    .no_answer_text = "raftd has not answered",
     .diagnosis = ", so it hangs or gets no processor time",
-    .length = "[raft] election_timeout",
+    .length_setting = "[raft] election_timeout",
 };

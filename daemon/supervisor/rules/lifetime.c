@@ -54,7 +54,7 @@ static uint64_t next_put(const struct address_lifetime *l, uint64_t ends_at, uin
 
 /* Returns the time at which raftctl removes the address, or UINT64_MAX if it is not set. raftctl
  * does not leave this to the kernel, whose timer stands still while the machine sleeps. */
-uint64_t lifetime_removal(const struct address_lifetime *l, uint64_t ends_at)
+uint64_t lifetime_remove_at(const struct address_lifetime *l, uint64_t ends_at)
 {
     const uint64_t silent_at = l->margin_ms ? mono_left(l->margin_ms, ends_at) : UINT64_MAX;
 
@@ -66,15 +66,15 @@ enum lifetime_step lifetime_step(const struct address_lifetime *l, uint64_t ends
     if (now >= next_put(l, ends_at, now)) {
         return LIFETIME_PUT;
     }
-    return now >= lifetime_removal(l, ends_at) ? LIFETIME_REMOVE : LIFETIME_WAIT;
+    return now >= lifetime_remove_at(l, ends_at) ? LIFETIME_REMOVE : LIFETIME_WAIT;
 }
 
 uint64_t lifetime_due(const struct address_lifetime *l, uint64_t ends_at, uint64_t now)
 {
-    return mono_earlier(next_put(l, ends_at, now), lifetime_removal(l, ends_at));
+    return mono_earlier(next_put(l, ends_at, now), lifetime_remove_at(l, ends_at));
 }
 
-bool lifetime_put(struct address_lifetime *l, bool is_new, uint64_t now)
+bool lifetime_record_put(struct address_lifetime *l, bool is_new, uint64_t now)
 {
     l->put_at = now;
     if (!is_new && now < l->announce_at) {

@@ -37,7 +37,7 @@ uint32_t lifetime_linger_ms(const struct address_lifetime *l);
 uint64_t lifetime_put_by(const struct address_lifetime *l, uint64_t ends_at);
 /* Return the time at which raftctl has to remove the address, and the time by which the kernel has
  * certainly removed it, provided that every put came in time. */
-uint64_t lifetime_removal(const struct address_lifetime *l, uint64_t ends_at);
+uint64_t lifetime_remove_at(const struct address_lifetime *l, uint64_t ends_at);
 uint64_t lifetime_gone_by(const struct address_lifetime *l, uint64_t ends_at);
 
 enum lifetime_step lifetime_step(const struct address_lifetime *l, uint64_t ends_at, uint64_t now);
@@ -45,6 +45,6 @@ enum lifetime_step lifetime_step(const struct address_lifetime *l, uint64_t ends
 uint64_t lifetime_due(const struct address_lifetime *l, uint64_t ends_at, uint64_t now);
 /* Records that the address was added or refreshed at `now`. Returns true if the caller should
  * announce it now. Set `is_new` if the neighbors may not know where the address is. */
-bool lifetime_put(struct address_lifetime *l, bool is_new, uint64_t now);
+bool lifetime_record_put(struct address_lifetime *l, bool is_new, uint64_t now);
 
 #endif

@@ -21,39 +21,39 @@ enum {
 
 /* ---- Requests ---- */
 
-static struct query next_question(const struct step *x)
+static struct query next_request(const struct step *x)
 {
     const struct supervisor_settings *settings = &x->s->settings;
     struct query q = {.type = x->t->lease ? QUERY_ENTER_LOCK : QUERY_ADD_LEASE,
                       .lease = x->t->lease,
                       .ttl_ms = x->t->lease ? 0 : settings->ttl_ms,
                       .runs = x->t->runs && step_is_all_ready(x->t),
-                      .stops = x->s->phase == PHASE_STOPPING && supervisor_has_program(x->s),
+                      .stops = x->s->phase == PHASE_STOPPING && supervisor_has_started_program(x->s),
                       .has_paused = x->t->is_paused && x->s->phase == PHASE_ACTIVE,
-                      .names_group = !x->t->has_escaped,
+                      .binds_to_cgroup = !x->t->has_escaped,
                       .is_check_failing = x->s->check_error[0] && !x->t->runs,
                       .is_proven = x->s->is_proven,
                       .is_tried = x->s->trial != TRIAL_OPEN,
                       .is_failing =
-                          x->t->failure == FAILURE_IS_BORNE && x->s->phase <= PHASE_ACTIVE,
+                          x->t->failure == FAILURE_IS_TOLERATED && x->s->phase <= PHASE_ACTIVE,
                       .confirms = x->t->confirmed,
                       .is_stuck = x->t->stuck[0] != 0};
 
     q.has_failed = q.stops && x->t->ending != ENDING_RELEASED && x->t->ending != ENDING_STOPPED;
     q.has_failed_check = q.stops && x->t->ending == ENDING_CHECK_FAILED;
-    q.type = x->t->entered ? QUERY_HOLD_LOCK : q.type;
-    q.why = q.is_stuck ? x->t->stuck : q.is_check_failing ? x->s->check_error : x->t->ailment;
-    q.public_why = q.is_stuck      ? PUBLIC_WHY_STUCK
+    q.type = x->t->entry_revision ? QUERY_HOLD_LOCK : q.type;
+    q.why = q.is_stuck ? x->t->stuck : q.is_check_failing ? x->s->check_error : x->t->unready_reason;
+    q.public_reason = q.is_stuck      ? PUBLIC_WHY_STUCK
                    : q.is_check_failing ? PUBLIC_WHY_CHECK
-                                   : x->t->public_ailment;
+                                   : x->t->public_unready_reason;
     if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {
         q.type = QUERY_NOTE_LOCK;
         q.is_stuck = x->s->leftover[0] != 0;
         q.why = q.is_stuck ? x->s->leftover : x->s->unfit;
-        q.public_why = q.is_stuck ? PUBLIC_WHY_STUCK : x->s->public_unfit;
+        q.public_reason = q.is_stuck ? PUBLIC_WHY_STUCK : x->s->public_unfit;
     }
     for (uint32_t i = 0; i < settings->resources_count; i++) { /* S5 */
-        q.names_group = q.names_group && !settings->resources[i].survives_cgroup;
+        q.binds_to_cgroup = q.binds_to_cgroup && !settings->resources[i].survives_cgroup;
         q.linger_ms = (uint32_t)max_u64(q.linger_ms, settings->resources[i].linger_ms);
     }
     return q;
@@ -61,7 +61,7 @@ static struct query next_question(const struct step *x)
 
 /* Returns the next request for reporting a stuck resource after the lock was lost (S6). It uses a
  * new lease, because renewing the lost one would keep the next holder waiting. */
-static struct query alarm_question(const struct step *x)
+static struct query alarm_request(const struct step *x)
 {
     const uint64_t lease = x->t->alarm_lease;
 
@@ -70,13 +70,13 @@ static struct query alarm_question(const struct step *x)
                           .ttl_ms = lease ? 0 : x->s->settings.ttl_ms,
                           .is_stuck = lease != 0,
                           .why = lease ? x->t->stuck : "",
-                          .public_why = PUBLIC_WHY_STUCK};
+                          .public_reason = PUBLIC_WHY_STUCK};
 }
 
-static void ask(const struct step *x)
+static void send_request(const struct step *x)
 {
     if (supervisor_raises_alarm(x->s)) {
-        step_send(x, alarm_question(x));
+        step_send(x, alarm_request(x));
         return;
     }
     if (x->s->has_stream && !x->t->lease) { /* the stream is about a lease that is gone */
@@ -91,8 +91,8 @@ static void ask(const struct step *x)
     if (x->t->failure == FAILURE_IS_NEW) {
         x->t->failure = FAILURE_IS_SENT;
     }
-    step_send(x, next_question(x));
-    if (x->t->entered && !x->s->has_stream) {
+    step_send(x, next_request(x));
+    if (x->t->entry_revision && !x->s->has_stream) {
         step_send(x, (struct query){.type = QUERY_WATCH_HOLDER, .lease = x->t->lease});
         x->s->has_stream = true;
     }
@@ -100,7 +100,7 @@ static void ask(const struct step *x)
 
 /* ---- Answers. Each handler returns what the answer means for the claim ---- */
 
-static enum deadline_decision take_lease(const struct step *x)
+static enum deadline_decision handle_lease(const struct step *x)
 {
     const struct query_answer *a = &x->in->answer;
     uint64_t *ttl_ms = &x->s->settings.ttl_ms;
@@ -118,10 +118,10 @@ static enum deadline_decision take_lease(const struct step *x)
     return DEADLINE_NONE;
 }
 
-static enum deadline_decision take_entry(const struct step *x)
+static enum deadline_decision handle_queue_entry(const struct step *x)
 {
     standing_record_drain_and_pause(x);
-    x->t->entered = x->s->is_drained ? 0 : x->in->answer.revision;
+    x->t->entry_revision = x->s->is_drained ? 0 : x->in->answer.revision;
     x->t->fit_since = x->now;
     deadline_skip_answer(&x->t->deadline);
     return DEADLINE_NONE;
@@ -144,7 +144,7 @@ static enum deadline_decision handle_status_record(const struct step *x)
     return DEADLINE_NONE;
 }
 
-static enum deadline_decision take_move(const struct step *x)
+static enum deadline_decision handle_move(const struct step *x)
 {
     if (x->in->trouble.code) {
         STEP_NOTE(x, "the lock does not move to this member: %s", x->in->trouble.text);
@@ -156,7 +156,7 @@ static enum deadline_decision take_move(const struct step *x)
  * renewals, because a cluster with full disks renews leases, but refuses writes. */
 static void send_new_value(const struct step *x)
 {
-    struct query q = next_question(x);
+    struct query q = next_request(x);
 
     if (x->t->value == VALUE_IS_NEW && x->s->phase < PHASE_STOPPING && !x->t->deadline.lost &&
         !x->t->is_asked && !x->s->is_drained) {
@@ -168,7 +168,7 @@ static void send_new_value(const struct step *x)
 
 /* Handles the answer to storing a new value. After a success it renews at once, because raftd shows
  * the holder as starting until its next renewal. */
-static enum deadline_decision take_value(const struct step *x)
+static enum deadline_decision handle_value_stored(const struct step *x)
 {
     struct tenure *t = x->t;
 
@@ -182,14 +182,14 @@ static enum deadline_decision take_value(const struct step *x)
     }
     t->is_value_refused = false;
     t->value = t->value == VALUE_IS_SENT ? VALUE_IS_SET : t->value;
-    t->entered = t->entered ? x->in->answer.revision : 0;
-    deadline_wake(&t->deadline);
+    t->entry_revision = t->entry_revision ? x->in->answer.revision : 0;
+    deadline_ask_now(&t->deadline);
     return DEADLINE_NONE;
 }
 
 /* Shortens the deadline after the lock was lost, because the next holder may be starting. SIGKILL
  * then comes soon, even if a stop has already begun. An evicted holder keeps its deadline. */
-static void make_way(const struct step *x)
+static void shorten_deadline(const struct step *x)
 {
     struct deadline *d = &x->t->deadline;
 
@@ -202,7 +202,7 @@ static void make_way(const struct step *x)
 /* Handles the loss of the lease or key. A holder loses its claim, and a waiting candidate rejoins
  * the queue in last place. The candidate first tries its old lease, because a transfer that skips
  * it removes only its key. */
-static enum deadline_decision take_loss(const struct step *x, const char *why)
+static enum deadline_decision handle_loss(const struct step *x, const char *why)
 {
     struct tenure *t = x->t;
 
@@ -210,33 +210,33 @@ static enum deadline_decision take_loss(const struct step *x, const char *why)
     deadline_skip_answer(&t->deadline);
     if (t->deadline.fence) {
         deadline_lose(&t->deadline);
-        make_way(x);
+        shorten_deadline(x);
         return DEADLINE_LOST;
     }
-    t->lease = t->entered ? t->lease : 0;
-    t->entered = 0;
+    t->lease = t->entry_revision ? t->lease : 0;
+    t->entry_revision = 0;
     x->s->has_to_wait = false;
     return DEADLINE_NONE;
 }
 
-static enum deadline_decision take_claim(const struct step *x)
+static enum deadline_decision handle_claim(const struct step *x)
 {
     const struct query_answer *a = &x->in->answer;
     struct tenure *t = x->t;
 
     if (t->deadline.fence && a->cluster_id && strcmp(a->cluster_id, t->cluster_id) != 0) {
         /* a restored backup has the lease, too */
-        return take_loss(x, "raftd is in another cluster now");
+        return handle_loss(x, "raftd is in another cluster now");
     }
     if (x->s->phase < PHASE_STOPPING) {
         t->deadline.grace_ms = x->s->settings.grace_ms;
     }
-    const enum deadline_decision decision = step_take_claim(x);
+    const enum deadline_decision decision = step_apply_claim(x);
     if (decision == DEADLINE_LOST && !(a->holds && a->fence == t->deadline.fence)) {
-        make_way(x);
+        shorten_deadline(x);
     }
     if (t->runs && a->holds && a->is_awaited && !t->is_awaited) {
-        deadline_wake(&t->deadline);
+        deadline_ask_now(&t->deadline);
     }
     t->is_asked = a->holds && a->is_asked;
     t->is_awaited = a->holds && a->is_awaited;
@@ -249,7 +249,7 @@ static enum deadline_decision take_claim(const struct step *x)
         deadline_ask_by(&t->deadline, x->now + START_MS);
     }
     STEP_PRINT(x->s->where, "%s", a->where);
-    standing_take_answer(x);
+    standing_handle_answer(x);
     send_new_value(x);
     return decision;
 }
@@ -258,12 +258,12 @@ static enum deadline_decision take_claim(const struct step *x)
  * it has no quorum. The request then opens a new stream soon, because no change of the holder would
  * be noticed until the next renewal. After the deadline no request is sent, so only the stream can
  * report the next holder. */
-static enum deadline_decision take_news(const struct step *x)
+static enum deadline_decision handle_stream_message(const struct step *x)
 {
     const struct deadline *d = &x->t->deadline;
 
     if (d->lost && d->fence && x->in->answer.fence > d->fence) {
-        make_way(x);
+        shorten_deadline(x);
     }
     x->s->has_stream = x->in->answer.has_more;
     deadline_ask_by(&x->t->deadline, x->s->has_stream ? 0 : x->now + RETRY_MS);
@@ -272,7 +272,7 @@ static enum deadline_decision take_news(const struct step *x)
 
 /* Handles the answer to a request that reports a stuck resource. After a refusal, the request is
  * repeated at the usual interval. */
-static void take_alarm(const struct step *x)
+static void handle_alarm_answer(const struct step *x)
 {
     const int refusal = x->in->trouble.code;
     const bool is_granted = !refusal && x->in->answer.to == QUERY_ADD_LEASE;
@@ -284,25 +284,25 @@ static void take_alarm(const struct step *x)
     deadline_ask_by(&x->t->alarm, is_granted ? 0 : next_note_at(x));
 }
 
-static bool take(const struct step *x, enum deadline_decision *out)
+static bool handle_answer(const struct step *x, enum deadline_decision *out)
 {
-    static enum deadline_decision (*const takers[])(const struct step *) = {
-        [QUERY_ADD_LEASE] = take_lease, [QUERY_ENTER_LOCK] = take_entry,
-        [QUERY_HOLD_LOCK] = take_claim, [QUERY_WATCH_HOLDER] = take_news,
-        [QUERY_NOTE_LOCK] = handle_status_record,  [QUERY_MOVE_LOCK] = take_move,
-        [QUERY_SET_VALUE] = take_value};
+    static enum deadline_decision (*const handlers[])(const struct step *) = {
+        [QUERY_ADD_LEASE] = handle_lease, [QUERY_ENTER_LOCK] = handle_queue_entry,
+        [QUERY_HOLD_LOCK] = handle_claim, [QUERY_WATCH_HOLDER] = handle_stream_message,
+        [QUERY_NOTE_LOCK] = handle_status_record,  [QUERY_MOVE_LOCK] = handle_move,
+        [QUERY_SET_VALUE] = handle_value_stored};
     const enum query_type to = x->in->answer.to;
     const struct trouble *refusal = &x->in->trouble;
 
     if (supervisor_raises_alarm(x->s) && (to == QUERY_ADD_LEASE || to == QUERY_NOTE_LOCK)) {
-        take_alarm(x);
+        handle_alarm_answer(x);
         return true;
     }
     if (!refusal->code || to == QUERY_WATCH_HOLDER || to == QUERY_MOVE_LOCK ||
         to == QUERY_SET_VALUE || (to == QUERY_NOTE_LOCK && refusal->code != -RD_ENO_LEASE)) {
-        *out = takers[to](x);
+        *out = handlers[to](x);
     } else if (refusal->code == -RD_ENO_LEASE) {
-        *out = take_loss(x, refusal->text);
+        *out = handle_loss(x, refusal->text);
     } else {
         return false;
     }
@@ -321,7 +321,7 @@ static uint64_t release_timeout_ms(const struct step *x)
 
 static bool give_up(const struct step *x, const char *why)
 {
-    if (x->t->entered && !x->t->deadline.lost) {
+    if (x->t->entry_revision && !x->t->deadline.lost) {
         STEP_WARN(x, "the next holder may have to wait until lease %" PRIx64 " expires: %s",
                   x->t->lease, why);
     }
@@ -336,8 +336,8 @@ static bool send_release(const struct step *x)
     struct tenure *t = x->t;
 
     if (x->now >= t->release_by) {
-        STEP_PRINT(x->s->missing, "raftd at %s did not answer in time", x->s->settings.socket);
-        return give_up(x, x->s->missing);
+        STEP_PRINT(x->s->link_error, "raftd at %s did not answer in time", x->s->settings.socket);
+        return give_up(x, x->s->link_error);
     }
     if (x->s->link == LINK_CLOSED && x->now >= x->s->retry.at) {
         step_connect(x);
@@ -347,7 +347,7 @@ static bool send_release(const struct step *x)
         }
         step_send(x, (struct query){.type = QUERY_REMOVE_LEASE,
                                     .lease = t->lease,
-                                    .only_entry = t->is_orphan ? t->entered : 0,
+                                    .only_if_revision = t->is_orphan ? t->entry_revision : 0,
                                     .ending = t->ending,
                                     .was_killed = t->was_killed});
     }
@@ -372,22 +372,22 @@ static bool release(const struct step *x)
     }
     step_disconnect(x);
     const mono_ms next = retry_later(&x->s->retry, x->now, RETRY_MS, RETRY_MS);
-    return (!trouble->may_pass || next >= x->t->release_by) && give_up(x, trouble->text);
+    return (!trouble->is_transient || next >= x->t->release_by) && give_up(x, trouble->text);
 }
 
 const struct claim_kind claim_of_lock = {
-    .ask = ask,
-    .take = take,
+    .send_request = send_request,
+    .handle_answer = handle_answer,
     .release = release,
     .survives_disconnect = true,
     .lost_code = -RD_ENO_LEASE,
     .moved_code = -RD_ETRANSFER,
     .retry_ms_max = RETRY_MS,
-    .what = "the lock",
-    .holds = "the lock is acquired",
-    .lacks = "the lock is not acquired",
-    .asked = "its holder was asked to step down",
-    .silence = "no answer has come; raftctl status shows whether there is a leader",
+    .noun = "the lock",
+    .held_text = "the lock is acquired",
+    .not_held_text = "the lock is not acquired",
+    .step_down_text = "its holder was asked to step down",
+    .no_answer_text = "no answer has come; raftctl status shows whether there is a leader",
     .diagnosis = ", so it has no quorum or hangs",
-    .length = "--ttl",
+    .length_setting = "--ttl",
 };

@@ -33,11 +33,11 @@ const char *standing_why_drained(const struct supervisor *s)
                                            : "this member is drained. raftctl undrain ends that";
 }
 
-static void take_proof(const struct step *x, bool is_proof)
+static void record_check_passed(const struct step *x, bool is_proof)
 {
     if (is_proof && !x->s->is_proven) {
         x->s->is_proven = true;
-        deadline_wake(&x->t->deadline);
+        deadline_ask_now(&x->t->deadline);
     }
 }
 
@@ -48,12 +48,12 @@ static void record_check_result(const struct step *x)
     struct supervisor *s = x->s;
     const char *check_error = x->in->check_error ? x->in->check_error : "";
 
-    take_proof(x, x->in->has_passed);
+    record_check_passed(x, x->in->has_passed);
     if (strncmp(check_error, s->check_error, sizeof s->check_error - 1) != 0) {
         STEP_PRINT(s->check_error, "%s", check_error);
         s->has_printed_check_error &= check_error[0] != 0;
         x->t->fit_since = x->now;
-        deadline_wake(&x->t->deadline);
+        deadline_ask_now(&x->t->deadline);
     }
 }
 
@@ -69,8 +69,8 @@ void standing_open_trial(const struct step *x)
     x->t->failure = FAILURE_NONE;
     if (x->s->trial) {
         x->s->trial = TRIAL_OPEN;
-        x->t->outdone_at = 0;
-        deadline_wake(&x->t->deadline);
+        x->t->better_candidate_since = 0;
+        deadline_ask_now(&x->t->deadline);
     }
 }
 
@@ -90,19 +90,19 @@ static void reopen_trial_on_recovery(const struct step *x)
 }
 
 /* Records what fails to stop on this host, and reports a change to raftd at once (S6). */
-static void take_leftover(const struct step *x)
+static void record_leftover(const struct step *x)
 {
     const char *leftover = x->in->leftover ? x->in->leftover : "";
 
     if (strncmp(leftover, x->s->leftover, sizeof x->s->leftover - 1) != 0) {
         STEP_PRINT(x->s->leftover, "%s", leftover);
-        deadline_wake(&x->t->deadline);
+        deadline_ask_now(&x->t->deadline);
     }
 }
 
 /* Confirms to raftd that this standby can take a planned move, once its fresh check has passed
  * (A10). A host that has got no answer is unfit, and confirms nothing. */
-static void take_consultation(const struct step *x)
+static void confirm_choice(const struct step *x)
 {
     struct supervisor *s = x->s;
 
@@ -110,30 +110,30 @@ static void take_consultation(const struct step *x)
         x->in->fitness.status == FITNESS_FIT) {
         s->consulted = s->consultation;
         x->t->confirmed = x->t->choice;
-        deadline_wake(&x->t->deadline);
+        deadline_ask_now(&x->t->deadline);
     }
 }
 
 /* Records whether this member leads. A candidate whose member has become the leader requests the
  * lock at once. */
-static void take_leadership(const struct step *x)
+static void record_leadership(const struct step *x)
 {
     if (x->t->leads != x->in->leads) {
         x->t->leads = x->in->leads;
         x->t->request = (struct retry){0};
-        deadline_wake(&x->t->deadline);
+        deadline_ask_now(&x->t->deadline);
     }
 }
 
-struct fitness standing_take_fitness(const struct step *x)
+struct fitness standing_handle_fitness(const struct step *x)
 {
     struct supervisor *s = x->s;
 
     record_check_result(x);
-    take_leadership(x);
+    record_leadership(x);
     reopen_trial_on_recovery(x);
-    take_leftover(x);
-    take_consultation(x);
+    record_leftover(x);
+    confirm_choice(x);
     s->pause.at = x->now < s->pause.at ? s->pause.at : 0;
     if (s->is_drained) {
         return (struct fitness){.status = FITNESS_UNFIT, .why = standing_why_drained(s)};
@@ -144,7 +144,7 @@ struct fitness standing_take_fitness(const struct step *x)
     return x->in->fitness;
 }
 
-static void take_choice(const struct step *x)
+static void record_choice(const struct step *x)
 {
     if (x->in->answer.choice > x->t->choice) {
         x->t->choice = x->in->answer.choice;
@@ -226,16 +226,16 @@ static void request_lock_if_preferred(const struct step *x)
     deadline_ask_by(&t->deadline, t->fit_since + wait_ms);
 }
 
-void standing_take_answer(const struct step *x)
+void standing_handle_answer(const struct step *x)
 {
     const struct query_answer *a = &x->in->answer;
     struct tenure *t = x->t;
 
     standing_record_drain_and_pause(x);
-    if (!a->is_outdone) {
-        t->outdone_at = 0;
-    } else if (!t->outdone_at || !t->started) {
-        t->outdone_at = x->now;
+    if (!a->has_better_candidate) {
+        t->better_candidate_since = 0;
+    } else if (!t->better_candidate_since || !t->started) {
+        t->better_candidate_since = x->now;
     }
     if (!a->holds && !a->is_awaited) {
         standing_open_trial(x);
@@ -244,8 +244,8 @@ void standing_take_answer(const struct step *x)
         deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
     }
     /* If the lock was free, even the first result of the check counts as proof. */
-    take_proof(x, a->holds && !t->has_waited && x->s->settings.check_age_ms && !x->s->check_error[0]);
-    take_choice(x);
+    record_check_passed(x, a->holds && !t->has_waited && x->s->settings.check_age_ms && !x->s->check_error[0]);
+    record_choice(x);
     if (x->s->settings.follows_leader) {
         follow_leader(x);
     } else {
@@ -257,24 +257,24 @@ void standing_take_answer(const struct step *x)
  * check. An earlier check does not count, because the other host may pass only while this host
  * serves the address. If this host has passed as a standby, too, the other host's result may date
  * from the previous holder, so its maximum age is added. */
-bool standing_is_outdone(const struct step *x, mono_ms began)
+bool standing_must_give_way(const struct step *x, mono_ms began)
 {
     const uint64_t trust_ms = x->s->check_error[0] || x->s->trial ? 0 : x->s->settings.check_age_ms;
 
-    return x->s->settings.check_age_ms && x->t->outdone_at && began >= x->t->outdone_at + trust_ms;
+    return x->s->settings.check_age_ms && x->t->better_candidate_since && began >= x->t->better_candidate_since + trust_ms;
 }
 
-void standing_step_outside(const struct step *x, const char *why, const char *public_why)
+void standing_leave_queue(const struct step *x, const char *why, const char *public_why)
 {
     x->s->public_unfit = public_why;
     STEP_PRINT(x->s->unfit, "%s", why);
     messages_print_unfit(x);
-    deadline_wake(&x->t->deadline);
-    x->t->returns = x->s->phase != PHASE_OUTSIDE;
+    deadline_ask_now(&x->t->deadline);
+    x->t->will_rejoin = x->s->phase != PHASE_OUTSIDE;
 }
 
 /* Resets the back-off after failures if this holder has run for long enough. */
-static void forgive_if_lasted(const struct step *x)
+static void reset_backoff_if_stable(const struct step *x)
 {
     if (x->t->ran_at && x->now >= x->t->ran_at + PAUSE_MS_MAX) {
         x->s->pause.last_ms = 0;
@@ -283,24 +283,24 @@ static void forgive_if_lasted(const struct step *x)
 
 void standing_fail(const struct step *x, const char *why, const char *public_why)
 {
-    forgive_if_lasted(x);
+    reset_backoff_if_stable(x);
     x->t->has_failed = true;
-    standing_step_outside(x, why, public_why);
+    standing_leave_queue(x, why, public_why);
 }
 
-void standing_return(const struct step *x)
+void standing_prepare_rejoin(const struct step *x)
 {
     struct supervisor *s = x->s;
 
     if (x->t->has_failed) {
         (void)retry_later(&s->pause, x->now, PAUSE_MS_MIN, PAUSE_MS_MAX);
     } else {
-        forgive_if_lasted(x);
+        reset_backoff_if_stable(x);
         if (s->outcome.code && !s->unfit[0]) {
             STEP_NOTE(x, "%s", s->outcome.message);
         }
     }
     s->has_printed_waiting &= !x->t->started;
-    s->began = supervisor_has_program(s) ? x->now : s->began;
+    s->began = supervisor_has_started_program(s) ? x->now : s->began;
     s->outcome = (struct supervisor_outcome){0};
 }

@@ -13,13 +13,13 @@ const char *standing_why_drained(const struct supervisor *s);
 
 /* Handles an EVENT_FITNESS, and returns whether this host is fit to hold the lock. A host is also
  * unfit while it is drained, and during the back-off after a failure. */
-struct fitness standing_take_fitness(const struct step *x);
+struct fitness standing_handle_fitness(const struct step *x);
 /* Updates this host's standing from an answer to `hold-lock`. A preferred candidate may then
  * request the lock. */
-void standing_take_answer(const struct step *x);
+void standing_handle_answer(const struct step *x);
 /* Returns true if this host has to give way to a better host, given that its check which started at
  * `began` has failed. */
-bool standing_is_outdone(const struct step *x, mono_ms began);
+bool standing_must_give_way(const struct step *x, mono_ms began);
 
 /* Records that this host has had its turn as a holder, and that its check has failed. */
 void standing_end_trial(const struct step *x);
@@ -28,11 +28,11 @@ void standing_open_trial(const struct step *x);
 
 /* Makes this host leave the queue and wait outside it for the reason `why`. See struct trouble for
  * `public_why`. */
-void standing_step_outside(const struct step *x, const char *why, const char *public_why);
-/* Like standing_step_outside(), but the host also stays outside the queue for a back-off time. */
+void standing_leave_queue(const struct step *x, const char *why, const char *public_why);
+/* Like standing_leave_queue(), but the host also stays outside the queue for a back-off time. */
 void standing_fail(const struct step *x, const char *why, const char *public_why);
 /* Prepares the next attempt to get the lock after a release, and starts the back-off if the holder
  * has failed. */
-void standing_return(const struct step *x);
+void standing_prepare_rejoin(const struct step *x);
 
 #endif

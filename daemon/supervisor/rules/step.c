@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 
-struct effect *step_effect(const struct step *x, enum effect_type type)
+struct effect *step_add_effect(const struct step *x, enum effect_type type)
 {
     rd_assert(x->out->count < SUPERVISOR_EFFECTS_MAX);
     struct effect *effect = &x->out->items[x->out->count++];
@@ -40,9 +40,9 @@ void step_send(const struct step *x, struct query query)
 
     rd_assert(x->s->link == LINK_OPEN);
     rd_assert(!releases || is_all_down(x->t));           /* S4 */
-    rd_assert(!query.names_group || !x->t->has_escaped); /* S5 */
+    rd_assert(!query.binds_to_cgroup || !x->t->has_escaped); /* S5 */
     x->t->has_sent_release = releases;
-    step_effect(x, EFFECT_SEND)->query = query;
+    step_add_effect(x, EFFECT_SEND)->query = query;
 }
 
 /* Starts a new connection to raftd. Pending requests are dropped, because they get no answer on
@@ -58,19 +58,19 @@ void step_connect(const struct step *x)
     s->link = LINK_OPENING;
     s->has_to_wait = false;
     s->where[0] = 0;
-    (void)step_effect(x, EFFECT_CONNECT);
+    (void)step_add_effect(x, EFFECT_CONNECT);
 }
 
 void step_disconnect(const struct step *x)
 {
     if (x->s->link != LINK_CLOSED) {
-        (void)step_effect(x, EFFECT_DISCONNECT);
+        (void)step_add_effect(x, EFFECT_DISCONNECT);
     }
     x->s->link = LINK_CLOSED;
     x->s->has_stream = x->t->has_sent_release = false;
 }
 
-enum deadline_decision step_take_claim(const struct step *x)
+enum deadline_decision step_apply_claim(const struct step *x)
 {
     const struct query_answer *a = &x->in->answer;
     const struct deadline_answer claim = {

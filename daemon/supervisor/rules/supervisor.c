@@ -20,7 +20,7 @@ enum {
 
 #define BIT(number) (1U << (unsigned)(number))
 
-static void enter(const struct step *x, enum phase next)
+static void enter_phase(const struct step *x, enum phase next)
 {
     static const unsigned edges[PHASE_DONE + 1] = {
         [PHASE_OUTSIDE] = BIT(PHASE_WAITING) | BIT(PHASE_STOPPING),
@@ -39,14 +39,14 @@ static void begin_tenure(struct supervisor *s)
 {
     s->tenure = (struct tenure){0};
     s->has_to_wait = s->is_taken = s->has_printed_link_error = false;
-    s->missing[0] = 0;
+    s->link_error[0] = 0;
     s->retry = (struct retry){0};
     deadline_init(&s->tenure.deadline, s->settings.grace_ms);
     s->tenure.deadline.is_short = s->is_short;
-    s->tenure.deadline.asks_twice = s->settings.kind == &claim_of_leadership;
+    s->tenure.deadline.renews_twice_as_often = s->settings.kind == &claim_of_leadership;
     for (uint32_t i = 0; !s->is_short && i < s->settings.resources_count; i++) {
         const uint64_t linger_ms = s->settings.resources[i].linger_ms;
-        uint64_t *least_ms = &s->tenure.deadline.least_ms;
+        uint64_t *least_ms = &s->tenure.deadline.min_claim_ms;
 
         *least_ms = max_u64(*least_ms, linger_ms ? linger_ms + PREPARE_MS : 0);
     }
@@ -92,27 +92,27 @@ static bool stop(const struct step *x)
         x->t->ending = ENDING_STOPPED;
     }
     if (!is_stopped(x->s)) {
-        enter(x, PHASE_STOPPING);
+        enter_phase(x, PHASE_STOPPING);
     }
     return is_first;
 }
 
 /* Records that the claim is lost, which ends the renewals, and stops the resources. `why` is as for
- * words_end_claim(). */
-static void lose(const struct step *x, const char *why)
+ * outcome_set_claim_end(). */
+static void lose_claim(const struct step *x, const char *why)
 {
     deadline_lose(&x->t->deadline);
     if (stop(x)) {
-        words_end_claim(x, FATE_LOST, why);
+        outcome_set_claim_end(x, CLAIM_END_LOST, why);
     }
 }
 
 /* Records a planned move as the reason for the stop. `fate` and `why` are as for
- * words_end_claim(). */
-static void move(const struct step *x, enum claim_end fate, const char *why)
+ * outcome_set_claim_end(). */
+static void record_planned_move(const struct step *x, enum claim_end fate, const char *why)
 {
     x->t->is_moving = true;
-    words_end_claim(x, fate, why);
+    outcome_set_claim_end(x, fate, why);
 }
 
 /* Stops the resources in favor of a host whose check may pass. The candidate immediately rejoins
@@ -123,7 +123,7 @@ static void give_way(const struct step *x, const char *why)
         STEP_NOTE(x, "giving way to a host whose check passes%s: %s",
                   x->s->trial ? ", or that has not had its turn" : "", why);
         x->t->ending = ENDING_CHECK_FAILED;
-        x->t->returns = true;
+        x->t->will_rejoin = true;
     }
 }
 
@@ -135,10 +135,10 @@ static void give_up_for_check(const struct step *x)
     if (!stop(x)) {
         return;
     }
-    if (x->s->settings.stays || !x->t->ran_at) {
+    if (x->s->settings.rejoins_queue || !x->t->ran_at) {
         standing_fail(x, x->t->failure_why, PUBLIC_WHY_CHECK);
     } else {
-        words_end_claim(x, FATE_GIVEN_UP, x->t->failure_why);
+        outcome_set_claim_end(x, CLAIM_END_GIVEN_UP, x->t->failure_why);
         x->s->outcome.code = -RD_ENOT_READY;
         x->s->outcome.is_routine = true;
     }
@@ -151,9 +151,9 @@ static void give_up_for_check(const struct step *x)
  * command, a signal is the normal way to end, even during its start. */
 static void on_signal(const struct step *x)
 {
-    rd_assert(!supervisor_has_program(x->s));
+    rd_assert(!supervisor_has_started_program(x->s));
     (void)stop(x);
-    x->t->returns = false;
+    x->t->will_rejoin = false;
     if (x->t->started && !x->s->settings.program) {
         return;
     }
@@ -168,7 +168,7 @@ static void on_orphaned(const struct step *x)
     struct tenure *t = x->t;
 
     t->lease = t->lease ? t->lease : x->in->answer.lease;
-    t->entered = t->entered ? t->entered : x->in->answer.revision;
+    t->entry_revision = t->entry_revision ? t->entry_revision : x->in->answer.revision;
     t->started = x->s->settings.resources_count;
     for (uint32_t i = 0; i < t->started; i++) {
         const struct resource_traits *traits = &x->s->settings.resources[i];
@@ -179,25 +179,25 @@ static void on_orphaned(const struct step *x)
     deadline_lose(&t->deadline);
     (void)stop(x);
     t->is_orphan = true;
-    t->returns = x->s->settings.stays = false;
+    t->will_rejoin = x->s->settings.rejoins_queue = false;
     t->ending = ENDING_DIED;
 }
 
 static void on_fitness(const struct step *x)
 {
     rd_assert(x->s->phase <= PHASE_WAITING);
-    const struct fitness fitness = standing_take_fitness(x);
+    const struct fitness fitness = standing_handle_fitness(x);
 
     if (fitness.status == FITNESS_UNFIT &&
         strncmp(fitness.why, x->s->unfit, sizeof x->s->unfit - 1) != 0) {
-        standing_step_outside(x, fitness.why, fitness.public_why);
+        standing_leave_queue(x, fitness.why, fitness.public_reason);
         if (x->s->phase == PHASE_WAITING) {
             (void)stop(x);
         }
     } else if (fitness.status == FITNESS_FIT && x->s->phase == PHASE_OUTSIDE) {
         x->s->unfit[0] = x->s->where[0] = 0;
-        deadline_wake(&x->t->deadline);
-        enter(x, PHASE_WAITING);
+        deadline_ask_now(&x->t->deadline);
+        enter_phase(x, PHASE_WAITING);
     }
 }
 
@@ -222,7 +222,7 @@ static void on_reload(const struct step *x)
     x->s->is_proven &= next->check_age_ms != 0;
     x->s->trial = next->check_age_ms ? x->s->trial : TRIAL_OPEN;
     x->t->value = enters_again && x->t->lease ? VALUE_IS_NEW : x->t->value;
-    deadline_wake(&x->t->deadline);
+    deadline_ask_now(&x->t->deadline);
 }
 
 static mono_ms wait_ends_at(const struct supervisor *s)
@@ -234,13 +234,13 @@ static void check_wait_timeout(const struct step *x)
 {
     const struct supervisor *s = x->s;
     const bool has_tried =
-        s->settings.tries_once && (s->unfit[0] || (words_is_refused(s) && s->is_taken));
+        s->settings.tries_once && (s->unfit[0] || (supervisor_is_claim_denied(s) && s->is_taken));
 
     if (!has_tried) {
         messages_print_waiting(x);
     }
     if ((has_tried || x->now >= wait_ends_at(s)) && stop(x)) {
-        words_waited_enough(x);
+        outcome_set_wait_timeout(x);
     }
 }
 
@@ -252,7 +252,7 @@ static void on_timer(const struct step *x)
     if (x->s->phase <= PHASE_WAITING) {
         check_wait_timeout(x);
     } else if (!is_stopped(x->s) && x->now >= deadline_term_at(&x->t->deadline)) {
-        lose(x, NULL);
+        lose_claim(x, NULL);
     }
 }
 
@@ -275,27 +275,27 @@ static void on_link_down(const struct step *x)
     }
     step_disconnect(x);
     (void)retry_later(&s->retry, x->now, RETRY_MS, s->settings.kind->retry_ms_max);
-    STEP_PRINT(s->missing, "%s", trouble->text);
-    if (!trouble->may_pass && !supervisor_has_program(s) && stop(x)) {
-        words_fail(x, trouble);
+    STEP_PRINT(s->link_error, "%s", trouble->text);
+    if (!trouble->is_transient && !supervisor_has_started_program(s) && stop(x)) {
+        outcome_set_error(x, trouble);
     }
-    if (x->t->deadline.fence && !(trouble->may_pass && s->settings.kind->survives_disconnect)) {
-        lose(x, trouble->text);
+    if (x->t->deadline.fence && !(trouble->is_transient && s->settings.kind->survives_disconnect)) {
+        lose_claim(x, trouble->text);
     }
 }
 
 static void apply_decision(const struct step *x, enum deadline_decision decision, bool is_shorter)
 {
-    if (decision == DEADLINE_GOES_ON || is_shorter) {
-        (void)step_effect(x, EFFECT_DEADLINE);
+    if (decision == DEADLINE_CONTINUES || is_shorter) {
+        (void)step_add_effect(x, EFFECT_DEADLINE);
     }
     if (decision == DEADLINE_BEGINS) {
-        enter(x, PHASE_STARTING);
+        enter_phase(x, PHASE_STARTING);
     } else if (decision == DEADLINE_LOST) {
-        lose(x, x->s->where);
+        lose_claim(x, x->s->where);
     }
     if (x->t->deadline.fence && x->t->is_asked && stop(x)) {
-        move(x, FATE_MOVED, x->s->settings.kind->asked);
+        record_planned_move(x, CLAIM_END_MOVED, x->s->settings.kind->step_down_text);
     }
 }
 
@@ -304,14 +304,14 @@ static void stop_if_drained_or_unfit(const struct step *x)
     const struct supervisor *s = x->s;
 
     if (s->is_drained && s->phase != PHASE_OUTSIDE && stop(x)) {
-        if (!supervisor_has_program(s)) {
-            standing_step_outside(x, standing_why_drained(s), NULL);
+        if (!supervisor_has_started_program(s)) {
+            standing_leave_queue(x, standing_why_drained(s), NULL);
         } else if (standing_is_paused_elsewhere(s)) {
-            move(x, FATE_PAUSED, s->paused);
+            record_planned_move(x, CLAIM_END_PAUSED, s->paused);
         } else {
-            move(x, FATE_MOVED, "its member is drained");
+            record_planned_move(x, CLAIM_END_MOVED, "its member is drained");
         }
-    } else if ((s->check_error[0] || s->trial) && !x->t->started && standing_is_outdone(x, x->now)) {
+    } else if ((s->check_error[0] || s->trial) && !x->t->started && standing_must_give_way(x, x->now)) {
         give_way(x, s->check_error[0] ? s->check_error : "the check has failed while this host held the lock");
     }
 }
@@ -325,7 +325,7 @@ static void decide_after_failed_check(const struct step *x)
         return;
     }
     if (x->in->answer.is_last_resort || x->s->settings.follows_leader) {
-        x->t->failure = FAILURE_IS_BORNE;
+        x->t->failure = FAILURE_IS_TOLERATED;
         STEP_WARN(x, "%s. No other host would do better, so this one keeps the lock",
                   x->t->failure_why);
     } else {
@@ -333,10 +333,10 @@ static void decide_after_failed_check(const struct step *x)
     }
 }
 
-static void start_anew(const struct step *x)
+static void reset_readiness(const struct step *x)
 {
     x->t->runs = false;
-    x->t->ailment[0] = 0;
+    x->t->unready_reason[0] = 0;
     for (uint32_t i = 0; i < x->t->started; i++) {
         x->t->unready[i] |= x->s->settings.resources[i].is_watched;
     }
@@ -355,13 +355,13 @@ static void apply_pause(const struct step *x)
     t->is_paused = s->is_paused_here;
     t->failure = FAILURE_NONE;
     if (!t->is_paused) {
-        start_anew(x);
+        reset_readiness(x);
     }
-    (void)step_effect(x, EFFECT_PAUSE);
-    if (supervisor_has_program(s)) { /* otherwise this step may print the start message */
+    (void)step_add_effect(x, EFFECT_PAUSE);
+    if (supervisor_has_started_program(s)) { /* otherwise this step may print the start message */
         STEP_NOTE(x, "%s", t->is_paused ? s->paused : "the pause has ended");
     }
-    deadline_wake(&t->deadline);
+    deadline_ask_now(&t->deadline);
 }
 
 static void on_answer(const struct step *x)
@@ -374,12 +374,12 @@ static void on_answer(const struct step *x)
     if (s->phase == PHASE_RELEASING) {
         return;
     }
-    if (!s->settings.kind->take(x, &decision)) {
+    if (!s->settings.kind->handle_answer(x, &decision)) {
         on_link_down(x);
         return;
     }
     if (s->where[0]) {
-        s->missing[0] = 0;
+        s->link_error[0] = 0;
         s->has_printed_link_error = false;
         s->retry.last_ms = 0;
     }
@@ -393,20 +393,20 @@ static void on_answer(const struct step *x)
 
 /* Records why a resource is not ready ("" if it is ready again). A change is reported to raftd at
  * once, so that no view says `held` for a service that is down. */
-static void take_ailment(const struct step *x, const char *why)
+static void record_unready_reason(const struct step *x, const char *why)
 {
-    if (!why[0] && x->t->ailing != x->in->resource) {
+    if (!why[0] && x->t->unready_resource != x->in->resource) {
         return;
     }
-    x->t->ailing = x->in->resource;
-    x->t->public_ailment = why[0] ? x->in->trouble.public_why : NULL;
-    if (strncmp(why, x->t->ailment, sizeof x->t->ailment - 1) != 0) {
-        STEP_PRINT(x->t->ailment, "%s", why);
+    x->t->unready_resource = x->in->resource;
+    x->t->public_unready_reason = why[0] ? x->in->trouble.public_reason : NULL;
+    if (strncmp(why, x->t->unready_reason, sizeof x->t->unready_reason - 1) != 0) {
+        STEP_PRINT(x->t->unready_reason, "%s", why);
         /* Before the program has started, this step prints the start message instead. */
-        if (supervisor_has_program(x->s) && !x->in->prints_own_messages) {
+        if (supervisor_has_started_program(x->s) && !x->in->prints_own_messages) {
             STEP_NOTE(x, "%s", why[0] ? why : "the units run");
         }
-        deadline_wake(&x->t->deadline);
+        deadline_ask_now(&x->t->deadline);
     }
 }
 
@@ -418,10 +418,10 @@ static void on_up(const struct step *x)
     *state = *state == RESOURCE_STARTING ? RESOURCE_UP : *state;
     x->t->unready[x->in->resource] = x->in->is_starting;
     if (x->in->trouble.text) {
-        take_ailment(x, x->in->trouble.text);
+        record_unready_reason(x, x->in->trouble.text);
         /* the recorded reason may belong to another resource */
         if (x->t->runs && !was_ready && step_is_all_ready(x->t)) {
-            deadline_wake(&x->t->deadline);
+            deadline_ask_now(&x->t->deadline);
         }
     }
 }
@@ -436,12 +436,12 @@ static void on_failed(const struct step *x)
     if (!stop(x)) {
         return;
     }
-    if (x->s->settings.stays || (!supervisor_has_program(x->s) && trouble->may_pass)) {
-        standing_fail(x, trouble->text, trouble->public_why);
-    } else if (!supervisor_has_program(x->s)) {
-        words_fail(x, trouble);
+    if (x->s->settings.rejoins_queue || (!supervisor_has_started_program(x->s) && trouble->is_transient)) {
+        standing_fail(x, trouble->text, trouble->public_reason);
+    } else if (!supervisor_has_started_program(x->s)) {
+        outcome_set_error(x, trouble);
     } else {
-        words_end_claim(x, FATE_GIVEN_UP, trouble->text);
+        outcome_set_claim_end(x, CLAIM_END_GIVEN_UP, trouble->text);
         o->code = trouble->is_routine ? trouble->code : o->code;
         o->is_routine = trouble->is_routine;
     }
@@ -452,7 +452,7 @@ static void on_failed(const struct step *x)
 /* Handles a holder's check that has failed too often: the holder is no longer ready, and asks raftd
  * for a better host. With --ready it gives up the lock once in any case, because that script runs
  * only on a standby. */
-static void take_failure(const struct step *x)
+static void handle_check_failure(const struct step *x)
 {
     struct tenure *t = x->t;
     const bool has_to_leave =
@@ -464,7 +464,7 @@ static void take_failure(const struct step *x)
     t->failure = FAILURE_IS_NEW;
     t->unready[x->in->resource] = true;
     t->runs = false;
-    deadline_wake(&t->deadline);
+    deadline_ask_now(&t->deadline);
     if (has_to_leave) {
         give_up_for_check(x);
     }
@@ -472,11 +472,11 @@ static void take_failure(const struct step *x)
 
 /* Handles a failed check on a holder, which may have to give way to a better host. If the check had
  * already failed on the standby, giving way does not count as this host's turn. */
-static void on_ails(const struct step *x)
+static void on_check_failed(const struct step *x)
 {
     if (x->in->has_failed && !is_stopped(x->s)) {
-        take_failure(x);
-    } else if (!x->t->runs && standing_is_outdone(x, x->in->began)) {
+        handle_check_failure(x);
+    } else if (!x->t->runs && standing_must_give_way(x, x->in->began)) {
         if (!x->s->check_error[0]) {
             standing_end_trial(x);
         }
@@ -496,20 +496,20 @@ static void on_stuck(const struct step *x)
                   ? "The lock is lost, so another host may run beside it"
                   : "The lock stays here until that ends, until raftctl evict, or until this host "
                     "loses the cluster");
-    deadline_wake(&x->t->deadline);
-    deadline_wake(&x->t->alarm);
+    deadline_ask_now(&x->t->deadline);
+    deadline_ask_now(&x->t->alarm);
 }
 
 static void on_ends(const struct step *x)
 {
     if (!is_stopped(x->s)) {
-        enter(x, PHASE_STOPPING);
+        enter_phase(x, PHASE_STOPPING);
     }
 }
 
 static void on_expired(const struct step *x)
 {
-    lose(x, x->in->trouble.text);
+    lose_claim(x, x->in->trouble.text);
 }
 
 /* Handles a resource that has left the control group. A renewal that no longer binds the lease to
@@ -517,7 +517,7 @@ static void on_expired(const struct step *x)
 static void on_escaped(const struct step *x)
 {
     x->t->has_escaped = true;
-    deadline_wake(&x->t->deadline);
+    deadline_ask_now(&x->t->deadline);
 }
 
 static void on_down(const struct step *x)
@@ -527,7 +527,7 @@ static void on_down(const struct step *x)
     t->resources[x->in->resource] = RESOURCE_DOWN;
     t->was_killed |= t->is_moving && x->in->was_killed;
     if (is_program(x) && !t->is_orphan) {
-        words_program_is_down(x);
+        outcome_set_program_end(x);
         t->ending = t->stopped_at ? t->ending : x->in->trouble.ending;
     }
     if (x->in->is_recorded && t->ending == ENDING_DIED) {
@@ -548,7 +548,7 @@ static bool renews(const struct supervisor *s)
     return s->phase < PHASE_RELEASING && !s->tenure.deadline.lost;
 }
 
-static mono_ms talk_at(const struct supervisor *s)
+static mono_ms next_request_at(const struct supervisor *s)
 {
     const bool is_alarm = supervisor_raises_alarm(s);
 
@@ -559,9 +559,9 @@ static mono_ms talk_at(const struct supervisor *s)
                                 : s->retry.at;
 }
 
-static void talk(const struct step *x)
+static void send_due_request(const struct step *x)
 {
-    if (x->now < talk_at(x->s) || (x->s->link == LINK_CLOSED && x->s->phase == PHASE_OUTSIDE &&
+    if (x->now < next_request_at(x->s) || (x->s->link == LINK_CLOSED && x->s->phase == PHASE_OUTSIDE &&
                                    x->now >= wait_ends_at(x->s))) {
         return;
     }
@@ -570,7 +570,7 @@ static void talk(const struct step *x)
     } else {
         deadline_asked(supervisor_raises_alarm(x->s) ? &x->t->alarm : &x->t->deadline,
                        x->now); /* S1 */
-        x->s->settings.kind->ask(x);
+        x->s->settings.kind->send_request(x);
     }
 }
 
@@ -592,18 +592,18 @@ static void start_next(const struct step *x)
     if (t->started && t->resources[t->started - 1] != RESOURCE_UP) {
         return;
     }
-    if (supervisor_has_program(x->s)) {
-        enter(x, PHASE_ACTIVE);
+    if (supervisor_has_started_program(x->s)) {
+        enter_phase(x, PHASE_ACTIVE);
         deadline_ask_by(&t->deadline, t->is_paused ? 0 : UINT64_MAX);
     } else if (has_time_for(x, &x->s->settings.resources[t->started])) {
         rd_assert(t->deadline.fence && !t->deadline.lost && x->now < t->deadline.ends_at); /* S2 */
         const uint32_t next = t->started++;
 
-        if (supervisor_has_program(x->s)) {
+        if (supervisor_has_started_program(x->s)) {
             messages_print_start(x);
         }
         t->resources[next] = RESOURCE_STARTING;
-        step_effect(x, EFFECT_START)->resource = next;
+        step_add_effect(x, EFFECT_START)->resource = next;
     }
 }
 
@@ -615,7 +615,7 @@ static void notice_readiness(const struct step *x)
         x->t->runs = true;
         x->t->ran_at = x->now;
         standing_open_trial(x);
-        facts_follow(x);
+        facts_update(x);
         deadline_ask_by(&x->t->deadline, x->t->is_awaited ? 0 : UINT64_MAX);
     }
 }
@@ -628,10 +628,10 @@ static void stop_next(const struct step *x)
         left--;
     }
     if (!left) { /* S4 */
-        enter(x, PHASE_RELEASING);
+        enter_phase(x, PHASE_RELEASING);
     } else if (x->t->resources[left - 1] != RESOURCE_STOPPING) {
         x->t->resources[left - 1] = RESOURCE_STOPPING;
-        step_effect(x, EFFECT_STOP)->resource = left - 1;
+        step_add_effect(x, EFFECT_STOP)->resource = left - 1;
     }
 }
 
@@ -641,37 +641,37 @@ static void release(const struct step *x)
         return;
     }
     step_disconnect(x);
-    x->t->returns |= x->s->settings.stays && x->s->outcome.status == SUPERVISOR_LOST;
-    enter(x, x->t->returns ? PHASE_OUTSIDE : PHASE_DONE);
-    if (x->t->returns) {
-        standing_return(x);
+    x->t->will_rejoin |= x->s->settings.rejoins_queue && x->s->outcome.status == SUPERVISOR_LOST;
+    enter_phase(x, x->t->will_rejoin ? PHASE_OUTSIDE : PHASE_DONE);
+    if (x->t->will_rejoin) {
+        standing_prepare_rejoin(x);
         begin_tenure(x->s);
     }
 }
 
 /* Starts a guardian for each new place in the queue, because a dead candidate would block the queue
  * when its turn comes. */
-static void guard_place(const struct step *x)
+static void guard_queue_entry(const struct step *x)
 {
-    if (x->s->phase <= PHASE_WAITING && x->s->guarded != x->t->entered) {
-        x->s->guarded = x->t->entered;
-        (void)step_effect(x, EFFECT_GUARD);
+    if (x->s->phase <= PHASE_WAITING && x->s->guarded != x->t->entry_revision) {
+        x->s->guarded = x->t->entry_revision;
+        (void)step_add_effect(x, EFFECT_GUARD);
     }
 }
 
 void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_event *in,
                      struct supervisor_effects *out)
 {
-    static void (*const takers[])(const struct step *) = {
+    static void (*const handlers[])(const struct step *) = {
         [EVENT_TIMER] = on_timer,       [EVENT_SIGNAL] = on_signal,
         [EVENT_ORPHANED] = on_orphaned, [EVENT_FITNESS] = on_fitness,
         [EVENT_LINK_UP] = on_link_up,   [EVENT_LINK_DOWN] = on_link_down,
         [EVENT_ANSWER] = on_answer,     [EVENT_UP] = on_up,
         [EVENT_FAILED] = on_failed,     [EVENT_ENDS] = on_ends,
         [EVENT_EXPIRED] = on_expired,   [EVENT_ESCAPED] = on_escaped,
-        [EVENT_AILS] = on_ails,         [EVENT_STUCK] = on_stuck,
+        [EVENT_CHECK_FAILED] = on_check_failed,         [EVENT_STUCK] = on_stuck,
         [EVENT_DOWN] = on_down,         [EVENT_RELOAD] = on_reload};
-    static void (*const duties[PHASE_DONE])(const struct step *) = {[PHASE_STARTING] = start_next,
+    static void (*const phase_handlers[PHASE_DONE])(const struct step *) = {[PHASE_STARTING] = start_next,
                                                                     [PHASE_ACTIVE] =
                                                                         notice_readiness,
                                                                     [PHASE_STOPPING] = stop_next,
@@ -682,33 +682,33 @@ void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_
     rd_assert(in->type < EVENT_UP || s->tenure.resources[in->resource] != RESOURCE_DOWN);
     out->count = 0;
     s->tenure.deadline.stalled_ms[0] += in->stalled_ms;
-    takers[in->type](&x);
-    facts_follow(&x);
+    handlers[in->type](&x);
+    facts_update(&x);
     for (enum phase phase = PHASE_STARTING; phase < PHASE_DONE; phase++) {
         if (s->phase == phase) { /* the work of a phase may lead into a later phase */
-            duties[phase](&x);
+            phase_handlers[phase](&x);
         }
     }
-    talk(&x);
-    guard_place(&x);
+    send_due_request(&x);
+    guard_queue_entry(&x);
     rd_assert(!renews(s) || s->link != LINK_OPEN ||
               now < deadline_due(&s->tenure.deadline)); /* S3 */
 }
 
 mono_ms supervisor_due(const struct supervisor *s)
 {
-    const mono_ms talks_at = talk_at(s);
+    const mono_ms request_at = next_request_at(s);
 
     if (s->phase <= PHASE_WAITING) {
-        const mono_ms prints_at = s->has_printed_any ? UINT64_MAX : s->began + WORDS_SLOW_MS;
+        const mono_ms prints_at = s->has_printed_any ? UINT64_MAX : s->began + MESSAGES_SLOW_MS;
         const mono_ms returns_at = s->pause.at ? s->pause.at : UINT64_MAX;
 
-        return mono_earlier(mono_earlier(talks_at, returns_at),
+        return mono_earlier(mono_earlier(request_at, returns_at),
                             mono_earlier(prints_at, wait_ends_at(s)));
     }
     if (s->phase == PHASE_RELEASING) {
         return mono_earlier(s->tenure.release_by,
                             s->link == LINK_CLOSED ? s->retry.at : UINT64_MAX);
     }
-    return is_stopped(s) ? talks_at : mono_earlier(talks_at, deadline_term_at(&s->tenure.deadline));
+    return is_stopped(s) ? request_at : mono_earlier(request_at, deadline_term_at(&s->tenure.deadline));
 }

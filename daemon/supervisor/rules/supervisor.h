@@ -57,7 +57,7 @@ struct supervisor_settings {
     uint64_t planned_grace_ms; /* replaces grace_ms in a planned stop, if it is longer */
     uint64_t wait_ms;          /* how long to wait for the claim; UINT64_MAX for no limit */
     bool tries_once;           /* the wait also ends when another client has the claim */
-    bool stays;                /* rejoin the queue instead of exiting with status 75 */
+    bool rejoins_queue;                /* rejoin the queue instead of exiting with status 75 */
     bool follows_start;        /* a standby soon learns that the holder is no longer starting */
     bool consults; /* before a planned move, a standby runs --ready or asks its provider (A10) */
     uint64_t prefer_ms;  /* time in the queue after which a preferred member requests the lock */
@@ -69,13 +69,13 @@ struct supervisor_settings {
     struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t resources_count;
     const char *program, *socket; /* for messages */
-    const char *absent;           /* why the program cannot be run now; NULL if it can */
+    const char *program_error;           /* why the program cannot be run now; NULL if it can */
 };
 
 struct tenure { /* the state of one place in the queue, and so of one fencing token */
     struct deadline deadline;
     uint64_t lease;   /* 0 if there is none yet */
-    uint64_t entered; /* the revision at which the candidate's key was written; or 0 */
+    uint64_t entry_revision; /* the revision at which the candidate's key was written; or 0 */
     uint64_t term;    /* these three are from the last answer */
     uint32_t node;
     char cluster_id[64];
@@ -90,11 +90,11 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     bool is_replaced;  /* the lock is lost, and the next holder may be starting */
     mono_ms fit_since; /* since when the host is in the queue with the current check result */
     /* since when a better candidate waits, not updated after the start; 0 if none */
-    mono_ms outdone_at;
+    mono_ms better_candidate_since;
 
     /* Progress of asking raftd for a better host, after the check of a holder without a program has
      * failed */
-    enum { FAILURE_NONE, FAILURE_IS_NEW, FAILURE_IS_SENT, FAILURE_IS_BORNE } failure;
+    enum { FAILURE_NONE, FAILURE_IS_NEW, FAILURE_IS_SENT, FAILURE_IS_TOLERATED } failure;
     char failure_why[512];
 
     /* as in struct answer; the last choice that this host has confirmed */
@@ -110,9 +110,9 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     uint32_t started; /* the number of resources whose start has begun */
     /* the resource is up, but still starting or restarting */
     bool unready[SUPERVISOR_RESOURCES_MAX];
-    char ailment[256];          /* why a resource is not ready; "" if no reason is known */
-    const char *public_ailment; /* as `public_why` in struct trouble */
-    uint32_t ailing;            /* the index of that resource */
+    char unready_reason[256];          /* why a resource is not ready; "" if no reason is known */
+    const char *public_unready_reason; /* as `public_why` in struct trouble */
+    uint32_t unready_resource;            /* the index of that resource */
     bool runs;                  /* all resources have become ready */
     mono_ms ran_at;             /* when `runs` became true */
     char stuck[256];            /* see EVENT_STUCK; "" if no resource is stuck */
@@ -120,7 +120,7 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     uint64_t alarm_lease;       /* 0 if there is none yet */
     bool has_escaped;           /* a resource has left the control group */
     bool is_orphan;             /* see EVENT_ORPHANED */
-    bool returns;               /* return to PHASE_OUTSIDE after the release */
+    bool will_rejoin;               /* return to PHASE_OUTSIDE after the release */
     bool has_failed;            /* wait there for a back-off time */
     mono_ms stopped_at;         /* when the supervisor began to stop the program; 0 if it did not */
     bool is_moving;             /* a planned move is the reason for the stop */
@@ -156,7 +156,7 @@ struct supervisor { /* read-only outside this directory */
     struct instance_facts facts; /* only the cause and what belongs to it: see facts.h */
     mono_ms began;
     bool is_short;    /* the claim has the timing of a short TTL */
-    uint64_t guarded; /* the value of `entered` at the last EFFECT_GUARD */
+    uint64_t guarded; /* the value of `entry_revision` at the last EFFECT_GUARD */
 
     enum { LINK_CLOSED, LINK_OPENING, LINK_OPEN } link;
     bool has_stream;
@@ -168,7 +168,7 @@ struct supervisor { /* read-only outside this directory */
     bool is_duplicate; /* as in the last answer */
     uint32_t leader;   /* 0 if no leader is known */
     char where[1024];  /* raftd's reason, as part of a sentence; "" if there is none yet */
-    char missing[SUPERVISOR_TEXT_SIZE]; /* why raftd does not answer; "" if it does */
+    char link_error[SUPERVISOR_TEXT_SIZE]; /* why raftd does not answer; "" if it does */
     /* which messages were printed; the last: any of them */
     bool has_printed_link_error, has_printed_waiting, has_printed_check_error, has_printed_any;
 
@@ -239,7 +239,7 @@ static inline bool supervisor_raises_alarm(const struct supervisor *s)
 }
 
 /* Returns true if raftd is about to store the lock's value that a reload has changed. */
-static inline bool supervisor_is_storing(const struct supervisor *s)
+static inline bool supervisor_is_storing_value(const struct supervisor *s)
 {
     return s->tenure.value != VALUE_IS_SET && !s->tenure.is_value_refused && s->link == LINK_OPEN &&
            s->phase != PHASE_OUTSIDE && s->phase < PHASE_STOPPING;
@@ -247,7 +247,7 @@ static inline bool supervisor_is_storing(const struct supervisor *s)
 
 /* Returns true once the start of the last resource, the program, has begun. From then on, the claim
  * is never sought again. */
-static inline bool supervisor_has_program(const struct supervisor *s)
+static inline bool supervisor_has_started_program(const struct supervisor *s)
 {
     return s->tenure.started == s->settings.resources_count;
 }

@@ -1,14 +1,14 @@
 #include "supervisor/rules/vacancy.h"
 
-enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5, SILENT_MS = 1000, SHUN_MS = 10000 };
+enum { PROBES = 3, PAUSE_MS = 70, BRIEF_MS = 5, SILENT_MS = 1000, BACKOFF_MS = 10000 };
 
 /* Returns the initial state for probing an address. After a handover the probes are fewer or closer
  * together, because a handover must be fast. */
-struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now)
+struct vacancy vacancy_begin(bool is_handover, bool is_short, uint64_t now)
 {
     return (struct vacancy){.began = now,
-                            .probes_left = is_hand_over && !is_short ? 1 : PROBES,
-                            .pause_ms = is_hand_over ? BRIEF_MS : PAUSE_MS};
+                            .probes_left = is_handover && !is_short ? 1 : PROBES,
+                            .pause_ms = is_handover ? BRIEF_MS : PAUSE_MS};
 }
 
 /* Returns the next step in probing an address. An answer is dated by the time of its probe, because
@@ -34,16 +34,16 @@ enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now
     return VACANCY_PROBE;
 }
 
-void vacancy_shun(struct vacancy *v, uint64_t now)
+void vacancy_start_backoff(struct vacancy *v, uint64_t now)
 {
-    v->shunned_until = now + SHUN_MS;
+    v->backoff_until = now + BACKOFF_MS;
     v->silent_at = now + SILENT_MS;
 }
 
-bool vacancy_is_shunned(struct vacancy *v, bool is_answered, uint64_t now)
+bool vacancy_is_backing_off(struct vacancy *v, bool is_answered, uint64_t now)
 {
     if (is_answered && now < v->silent_at) {
         v->silent_at = now + SILENT_MS;
     }
-    return now < v->silent_at && now < v->shunned_until;
+    return now < v->silent_at && now < v->backoff_until;
 }

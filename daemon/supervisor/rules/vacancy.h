@@ -17,12 +17,12 @@ struct vacancy {
     uint64_t began, probed_at;
     uint64_t due; /* time of the next step */
     uint32_t probes_left, pause_ms;
-    uint64_t shunned_until, silent_at;
+    uint64_t backoff_until, silent_at;
 };
 
-/* Returns the initial state for probing whether an address is unused. `is_hand_over` says that
+/* Returns the initial state for probing whether an address is unused. `is_handover` says that
  * raftctl has waited behind the previous holder, and `is_short` that the TTL is short. */
-struct vacancy vacancy_begin(bool is_hand_over, bool is_short, uint64_t now);
+struct vacancy vacancy_begin(bool is_handover, bool is_short, uint64_t now);
 /* Returns what to do next: wait, send a probe, or treat the address as free or taken. `is_answered`
  * says that a probe was answered since the last step. */
 enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now);
@@ -30,7 +30,7 @@ enum vacancy_step vacancy_step(struct vacancy *v, bool is_answered, uint64_t now
 /* After VACANCY_TAKEN, these start and test the period in which raftctl stays out of the queue
  * because its probes are still answered. The period is limited, because the answers may come from a
  * later holder, which needs a standby. */
-void vacancy_shun(struct vacancy *v, uint64_t now);
-bool vacancy_is_shunned(struct vacancy *v, bool is_answered, uint64_t now);
+void vacancy_start_backoff(struct vacancy *v, uint64_t now);
+bool vacancy_is_backing_off(struct vacancy *v, bool is_answered, uint64_t now);
 
 #endif

@@ -4,24 +4,24 @@
 
 #include "supervisor/rules/step.h"
 
-enum { WORDS_SLOW_MS = 2000 }; /* after this time without an answer, a message is printed */
+enum { MESSAGES_SLOW_MS = 2000 }; /* after this time without an answer, a message is printed */
 
-enum claim_end { FATE_LOST, FATE_MOVED, FATE_PAUSED, FATE_GIVEN_UP }; /* how the claim ended */
+enum claim_end { CLAIM_END_LOST, CLAIM_END_MOVED, CLAIM_END_PAUSED, CLAIM_END_GIVEN_UP }; /* how the claim ended */
 
 /* Returns true if raftd has denied the claim and given a reason, and no newer request is
  * pending. */
-bool words_is_refused(const struct supervisor *s);
+bool supervisor_is_claim_denied(const struct supervisor *s);
 
 void messages_print_unfit(const struct step *x);
 void messages_print_waiting(const struct step *x); /* prints each reason only once */
 void messages_print_start(const struct step *x);   /* announces the start of the program */
 
 /* These functions set the supervisor's outcome: its exit status and message. */
-void words_fail(const struct step *x, const struct trouble *trouble);
-void words_waited_enough(const struct step *x);
+void outcome_set_error(const struct step *x, const struct trouble *trouble);
+void outcome_set_wait_timeout(const struct step *x);
 /* Sets the outcome to say how and why the claim has ended. If `why` is NULL, raftd has not renewed
  * the claim in time. */
-void words_end_claim(const struct step *x, enum claim_end fate, const char *why);
-void words_program_is_down(const struct step *x);
+void outcome_set_claim_end(const struct step *x, enum claim_end end, const char *why);
+void outcome_set_program_end(const struct step *x);
 
 #endif

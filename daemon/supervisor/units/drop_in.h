@@ -20,12 +20,12 @@ uint32_t drop_in_list_gates(const char *lock, bool with_companions, struct buf *
 
 /* drop_in_remove_gates() removes each gate of the lock for which the callback returns true. It
  * returns the number of gates that stay, or an error. The caller has to reload systemd. */
-typedef bool drop_in_goes_fn(const char *unit, bool is_companion, void *arg);
-int drop_in_remove_gates(const char *lock, drop_in_goes_fn *goes, void *arg, struct ctl_error *e);
+typedef bool drop_in_should_remove_fn(const char *unit, bool is_companion, void *arg);
+int drop_in_remove_gates(const char *lock, drop_in_should_remove_fn *should_remove, void *arg, struct ctl_error *e);
 
 /* Searches the unit files for possible companions, and adds them to the unit group: each unit whose
  * file mentions a guarded unit, or that has a companion's gate. This is needed because systemd
  * knows the dependencies of a unit only while it is loaded. */
-void drop_in_seek(struct unit_group *t);
+void drop_in_find_companions(struct unit_group *t);
 
 #endif

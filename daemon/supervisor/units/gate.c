@@ -43,7 +43,7 @@ int gate_make_directories(const char *dir)
     return code;
 }
 
-int gate_put(const char *dir, const char *name, const struct buf *content)
+int gate_write_file(const char *dir, const char *name, const struct buf *content)
 {
     struct gate_path draft;
 
@@ -57,7 +57,7 @@ int gate_put(const char *dir, const char *name, const struct buf *content)
     return code ? code : fd_sync_dir(AT_FDCWD, dir);
 }
 
-int gate_get(const char *dir, const char *name, struct buf *out)
+int gate_read_file(const char *dir, const char *name, struct buf *out)
 {
     const int fd = open(gate_path_of(dir, name).text, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     char piece[4096];
@@ -71,7 +71,7 @@ int gate_get(const char *dir, const char *name, struct buf *out)
     return code;
 }
 
-void gate_remove(const char *dir, const char *name)
+void gate_remove_file(const char *dir, const char *name)
 {
     (void)unlink(gate_path_of(dir, name).text);
 }
@@ -79,7 +79,7 @@ void gate_remove(const char *dir, const char *name)
 /* ---- Opening and closing ---- */
 
 /* Removes all UNIT.up files, because a unit that was killed may not have removed its own. */
-static void forget_units(const char *dir)
+static void remove_up_files(const char *dir)
 {
     glob_t found = {0};
 
@@ -106,10 +106,10 @@ int gate_prepare(const char *dir, const struct buf *environment)
 {
     static int directory = -1; /* the links need it */
 
-    forget_units(dir);
+    remove_up_files(dir);
     fd_close(directory);
     directory = open(dir, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int code = directory < 0 ? -errno : gate_put(dir, "environment", environment);
+    int code = directory < 0 ? -errno : gate_write_file(dir, "environment", environment);
 
     code = code ? code : link_through(directory, "promised");
     return code ? code : link_through(directory, "granted");
@@ -129,16 +129,16 @@ int gate_open(const char *dir)
 
 void gate_close(const char *dir)
 {
-    gate_remove(dir, "promised");
-    gate_remove(dir, "granted");
-    gate_remove(dir, "held");
+    gate_remove_file(dir, "promised");
+    gate_remove_file(dir, "granted");
+    gate_remove_file(dir, "held");
 }
 
 void gate_seal(const char *dir)
 {
     gate_close(dir);
-    gate_remove(dir, "claimed");
-    gate_remove(dir, "environment");
+    gate_remove_file(dir, "claimed");
+    gate_remove_file(dir, "environment");
 }
 
 bool gate_is_sealed(const char *dir)
@@ -166,13 +166,13 @@ static void keep_in_memory(const char *dir, size_t size)
 
 /* Writes the control groups in `lines` to the file `groups`. Returns 0, or -errno. An earlier group
  * stays listed while it exists, because it may still have processes after a change of Slice=. */
-int gate_list_groups(const char *dir, struct buf *lines)
+int gate_list_cgroups(const char *dir, struct buf *lines)
 {
     struct buf old = BUF_INIT;
     struct gate_path line;
     char *rest = NULL;
 
-    (void)gate_get(dir, "groups", &old);
+    (void)gate_read_file(dir, "groups", &old);
     buf_put_u8(&old, 0);
     for (const char *group = strtok_r((char *)old.data, "\n", &rest); group;
          group = strtok_r(NULL, "\n", &rest)) {
@@ -182,7 +182,7 @@ int gate_list_groups(const char *dir, struct buf *lines)
         }
     }
     buf_done(&old);
-    const int code = gate_put(dir, "groups", lines);
+    const int code = gate_write_file(dir, "groups", lines);
     if (code == 0) {
         keep_in_memory(dir, lines->size);
     }
@@ -191,7 +191,7 @@ int gate_list_groups(const char *dir, struct buf *lines)
 
 /* Kills all processes of a control group through cgroup.kill. The file is opened each time, because
  * a restart replaces the group. */
-void gate_kill_group(const char *group)
+void gate_kill_cgroup(const char *group)
 {
     const int fd = open(gate_path_of(group, "cgroup.kill").text, O_WRONLY | O_CLOEXEC);
 
@@ -214,7 +214,7 @@ bool gate_kill(const char *dir)
             break;
         }
         *end = 0;
-        gate_kill_group(line.text);
+        gate_kill_cgroup(line.text);
         at += end + 1 - line.text;
     }
     (void)close(fd);

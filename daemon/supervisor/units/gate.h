@@ -22,11 +22,11 @@ struct gate_path gate_path_of(const char *dir, const char *name);
 
 int gate_make_directories(const char *dir); /* with its parents, and durably */
 
-/* These write, read and remove a file in `dir`. gate_put() replaces the file atomically and
+/* These write, read and remove a file in `dir`. gate_write_file() replaces the file atomically and
  * durably. */
-int gate_put(const char *dir, const char *name, const struct buf *content);
-int gate_get(const char *dir, const char *name, struct buf *out);
-void gate_remove(const char *dir, const char *name);
+int gate_write_file(const char *dir, const char *name, const struct buf *content);
+int gate_read_file(const char *dir, const char *name, struct buf *out);
+void gate_remove_file(const char *dir, const char *name);
 
 /* Prepares the files `held` and `claimed`, which have the environment of the services, so that
  * gate_open() only has to rename them. This happens before the guardian exists, and gate_close()
@@ -41,10 +41,10 @@ bool gate_is_sealed(const char *dir);
 
 /* Adds the control groups in `lines` to the file `groups`, and keeps that file in memory for as
  * long as this process lives. */
-int gate_list_groups(const char *dir, struct buf *lines);
+int gate_list_cgroups(const char *dir, struct buf *lines);
 /* Closes all gates, and kills all processes of the control groups that the file `groups` lists.
  * Returns false if that file does not exist. Allocates nothing. */
 bool gate_kill(const char *dir);
-void gate_kill_group(const char *group);
+void gate_kill_cgroup(const char *group);
 
 #endif

@@ -77,7 +77,7 @@ static void put_conditions(const struct unit_group *t, const struct unit_slot *s
 
         if (!unit_is_mount(u)) {
             buf_printf(out, "ConditionPathExists=%s\n", up_file_of(t, u).text);
-        } else if (u->where[0] && !(may_hang(u) && unit_is(&s->unit, ".service"))) {
+        } else if (u->where[0] && !(may_hang(u) && unit_has_suffix(&s->unit, ".service"))) {
             buf_put_str(out, "ConditionPathIsMountPoint=");
             put_path(u->where, false, out);
         }
@@ -89,7 +89,7 @@ static void put_conditions(const struct unit_group *t, const struct unit_slot *s
 static void put_stops(const struct unit_group *t, const struct unit_slot *s, struct buf *out)
 {
     NAMED_EACH (t, s->needs, other) {
-        if (needs_rests_on(t, s, other)) {
+        if (needs_must_stop_before(t, s, other)) {
             buf_printf(out, "PartOf=%s\nStopPropagatedFrom=%s\n", other->unit.id, other->unit.id);
         }
     }
@@ -142,7 +142,7 @@ void gate_text_put(const struct unit_group *t, const struct unit_slot *s, struct
     if (t->precedes_lock && unit_group_is_named(t, s)) {
         buf_printf(out, "Before=raftd-lock@%s.service\n", lock);
     }
-    if (unit_is(&s->unit, ".service")) {
+    if (unit_has_suffix(&s->unit, ".service")) {
         buf_printf(out, "[Service]\nEnvironmentFile=-" GATE_RUNTIME "%s/%s\n", lock, file);
         put_commands(t, s, file, out);
     } else if (has_up_file) {

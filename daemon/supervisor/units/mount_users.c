@@ -81,7 +81,7 @@ static void put_name(int process, const char *pid, struct buf *out)
 
 /* Signals and names the processes that use a mount. The signal goes through the process's directory
  * in /proc, so it cannot reach another process that has reused the id. */
-void mount_users(const char *where, int number, struct buf *names)
+void mount_signal_users(const char *where, int number, struct buf *names)
 {
     struct mount m = {.where = where};
     DIR *all = stat_cached(AT_FDCWD, where, &m.root) ? opendir("/proc") : NULL;

@@ -6,6 +6,6 @@
 
 /* Finds the processes that use the mount at `where`, and sends each the signal `number`, unless
  * that is 0. Appends the names of the first few to `names`. */
-void mount_users(const char *where, int number, struct buf *names);
+void mount_signal_users(const char *where, int number, struct buf *names);
 
 #endif

@@ -57,7 +57,7 @@ struct unfinished {
     uint32_t count, capacity;
 };
 
-static void take_package(struct unfinished *all, const struct package *new)
+static void record_package(struct unfinished *all, const struct package *new)
 {
     for (uint32_t i = 0; i < all->count; i++) {
         if (strcmp(all->items[i].name, new->name) == 0 &&
@@ -93,7 +93,7 @@ static void read_paragraphs(struct buf *text, struct unfinished *all)
         read_field(line, "Architecture: ", p.architecture, sizeof p.architecture);
         read_field(line, "Status: ", p.state, sizeof p.state);
         if (!line[0] && p.name[0]) {
-            take_package(all, &p);
+            record_package(all, &p);
             p = (struct package){0};
         }
     }
@@ -110,11 +110,11 @@ static void find_unfinished(const struct packages *p, struct unfinished *all)
     /* NOLINTNEXTLINE(concurrency-mt-unsafe): one thread */
     (void)glob(gate_path_of(p->root, DPKG "updates/[0-9]*").text, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
-        (void)gate_get("", found.gl_pathv[i], &journal);
+        (void)gate_read_file("", found.gl_pathv[i], &journal);
         buf_put_u8(&journal, '\n');
     }
     globfree(&found);
-    (void)gate_get(p->root, DPKG "status", &status);
+    (void)gate_read_file(p->root, DPKG "status", &status);
     read_paragraphs(&status, all);
     read_paragraphs(&journal, all);
     buf_done(&status);
@@ -167,10 +167,10 @@ static void read_scripts(const struct packages *p, const struct package *package
 
     for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
         (void)snprintf(name, sizeof name, DPKG "info/%s.%s", package->name, scripts[i]);
-        (void)gate_get(p->root, name, out);
+        (void)gate_read_file(p->root, name, out);
         (void)snprintf(name, sizeof name, DPKG "info/%s:%s.%s", package->name,
                        package->architecture, scripts[i]);
-        (void)gate_get(p->root, name, out);
+        (void)gate_read_file(p->root, name, out);
     }
 }
 
@@ -186,7 +186,7 @@ static bool is_of_units(const struct packages *p, const struct package *package,
     UNIT_GROUP_EACH (t, s) {
         const struct unit *u = &s->unit;
 
-        if (s->is_guarded && (unit_group_is_named(t, s) ? unit_is(u, ".service") : unit_is_daemon(u))) {
+        if (s->is_guarded && (unit_group_is_named(t, s) ? unit_has_suffix(u, ".service") : unit_is_daemon(u))) {
             is |= begins_alike(package->name, u->id) || script_handles(buf_str(&scripts), u->id);
         }
     }
@@ -213,21 +213,21 @@ static enum installation_kind kind_of(const struct package *package, bool is_of_
 static struct package_state read_dpkg(const struct packages *p, const struct unit_group *t,
                                            bool runs)
 {
-    struct package_state sight = {.manager = "dpkg"};
+    struct package_state state = {.manager = "dpkg"};
     struct unfinished all = {0};
 
     find_unfinished(p, &all);
-    for (uint32_t i = 0; i < all.count && sight.kind < INSTALLATION_OF_UNITS; i++) {
+    for (uint32_t i = 0; i < all.count && state.kind < INSTALLATION_OF_UNITS; i++) {
         const struct package *package = &all.items[i];
         const enum installation_kind kind = kind_of(package, is_of_units(p, package, t), runs);
 
-        if (kind > sight.kind) {
-            sight.kind = kind;
-            memcpy(sight.package, package->name, sizeof sight.package);
+        if (kind > state.kind) {
+            state.kind = kind;
+            memcpy(state.package, package->name, sizeof state.package);
         }
     }
     mem_free(all.items);
-    return sight;
+    return state;
 }
 
 /* Updates the cached state of dpkg if its files or locks have changed. apt holds lock-frontend

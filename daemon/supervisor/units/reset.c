@@ -47,7 +47,7 @@ int reset_open(struct host_reset *r, const char *root, const char *dir, const ch
 
     code = !code && shared == MAP_FAILED ? -errno : code;
     (void)close(fd);
-    r->healing = code ? &unshared : shared;
+    r->timer = code ? &unshared : shared;
     (void)snprintf(r->log, sizeof r->log, "%s/dev/kmsg", root);
     (void)snprintf(r->trigger, sizeof r->trigger, "%s/" TRIGGER, root);
     (void)snprintf(r->message, sizeof r->message,
@@ -69,7 +69,7 @@ static void write_to(const char *path, const char *text)
  * syncs nor asks systemd, because both could wait for the disk that hangs (H2). */
 void reset_after_kill(const struct host_reset *r, mono_ms now)
 {
-    if (healing_take_kill(r->healing, now)) {
+    if (reset_timer_record_kill(r->timer, now)) {
         write_to(r->log, r->message);
         write_to(r->trigger, "b");
     }

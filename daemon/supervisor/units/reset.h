@@ -11,7 +11,7 @@
 #define RESET_FILE "healing"
 
 struct host_reset { /* may be copied */
-    struct reset_timer *healing;
+    struct reset_timer *timer;
     char log[128], trigger[128];
     char message[512];
 };
@@ -21,7 +21,7 @@ struct host_reset { /* may be copied */
 int reset_check_host(const char *root, struct ctl_error *e);
 
 /* Maps the shared reset timer from the runtime directory `dir`. Returns 0, or -errno. After an
- * error, `healing` is valid but not shared. */
+ * error, `timer` is valid but not shared. */
 int reset_open(struct host_reset *r, const char *root, const char *dir, const char *lock);
 
 /* Resets the host if the units have survived SIGKILL for too long. Call it after each SIGKILL of

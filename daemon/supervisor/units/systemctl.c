@@ -29,7 +29,7 @@ static void list_words(enum unit_action action, const struct unit_group *t, stru
     }
     *words++ = "--";
     UNIT_GROUP_EACH (t, s) {
-        if (action == UNIT_ACTION_POLL ? s->is_asked : s->is_picked && action != UNIT_ACTION_RELOAD) {
+        if (action == UNIT_ACTION_POLL ? s->is_in_poll : s->is_picked && action != UNIT_ACTION_RELOAD) {
             *words++ = action == UNIT_ACTION_POLL ? s->name : s->unit.id;
         }
     }
@@ -41,7 +41,7 @@ void systemctl_start(struct systemctl *c, enum unit_action action, const struct 
     const char *words[WORDS_MAX + UNIT_GROUP_MAX + 4];
     struct buf properties = BUF_INIT;
 
-    systemctl_give_up(c);
+    systemctl_cancel(c);
     list_words(action, t, &properties, words);
     runner_start(&c->runner, &(struct runner_task){
                                  .argv = words, .text = &c->output, .group = RUNNER_SAME_GROUP});
@@ -64,7 +64,7 @@ bool systemctl_has_ended(struct systemctl *c)
     return true;
 }
 
-void systemctl_give_up(struct systemctl *c)
+void systemctl_cancel(struct systemctl *c)
 {
     runner_finish(&c->runner);
     c->has_result = c->has_failed = false;

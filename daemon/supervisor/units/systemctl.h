@@ -15,6 +15,6 @@ struct systemctl {
  * group. A command that still runs is cancelled. */
 void systemctl_start(struct systemctl *c, enum unit_action action, const struct unit_group *t);
 bool systemctl_has_ended(struct systemctl *c); /* never blocks; true only once */
-void systemctl_give_up(struct systemctl *c);
+void systemctl_cancel(struct systemctl *c);
 
 #endif

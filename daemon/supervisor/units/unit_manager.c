@@ -39,7 +39,7 @@ struct unit_manager {
     struct timespec loaded_at;
     struct packages packages;
     char root[UNIT_PATH_SIZE];
-    struct pollfd polled[SOURCES + UNIT_GROUPS * UNIT_GROUP_MAX];
+    struct pollfd polled[SOURCES + UNIT_CGROUPS * UNIT_GROUP_MAX];
     nfds_t polled_count;
     struct unit_machine machine;
 };
@@ -55,7 +55,7 @@ static struct gate_path group_of(const struct unit *u, uint32_t number)
 }
 
 /* Returns true if the control group has processes, or if that cannot be read. Also watches the
- * group, so that the next doze() ends when this changes. */
+ * group, so that the next wait_for_event() ends when this changes. */
 static bool watch_group(struct unit_manager *s, const char *group)
 {
     const int fd = open(gate_path_of(group, "cgroup.events").text, O_RDONLY | O_CLOEXEC);
@@ -81,7 +81,7 @@ static void watch_groups(struct unit_manager *s)
     forget_groups(s);
     UNIT_GROUP_EACH (&s->machine.group, slot) {
         slot->unit.has_processes = false;
-        for (uint32_t i = 0; slot->is_guarded && i < UNIT_GROUPS; i++) {
+        for (uint32_t i = 0; slot->is_guarded && i < UNIT_CGROUPS; i++) {
             const struct gate_path group = group_of(&slot->unit, i);
 
             slot->unit.has_processes |= group.text[0] && watch_group(s, group.text);
@@ -91,7 +91,7 @@ static void watch_groups(struct unit_manager *s)
 
 /* ---- Actions ---- */
 
-static void finish(struct unit_manager *s, int code, const char *what)
+static void finish_action(struct unit_manager *s, int code, const char *what)
 {
     s->action.has_result = true;
     s->action.has_failed = code < 0;
@@ -105,11 +105,11 @@ static void call_systemctl(struct unit_manager *s, enum unit_action action)
     systemctl_start(action == UNIT_ACTION_POLL ? &s->poll : &s->action, action, &s->machine.group);
 }
 
-static void seek(struct unit_manager *s, enum unit_action action)
+static void find_companions(struct unit_manager *s, enum unit_action action)
 {
     (void)action;
-    drop_in_seek(&s->machine.group);
-    finish(s, 0, NULL);
+    drop_in_find_companions(&s->machine.group);
+    finish_action(s, 0, NULL);
 }
 
 static void write_gates(struct unit_manager *s, enum unit_action action)
@@ -118,7 +118,7 @@ static void write_gates(struct unit_manager *s, enum unit_action action)
     const int code = drop_in_write_gates(&s->machine, &e);
 
     (void)action;
-    finish(s, 0, NULL);
+    finish_action(s, 0, NULL);
     s->acted.has_changed = code > 0;
     s->acted.is_foreign = code == -EEXIST;
     s->action.has_failed = code < 0;
@@ -133,14 +133,14 @@ static void list_groups(struct unit_manager *s, enum unit_action action)
 
     (void)action;
     UNIT_GROUP_EACH (&s->machine.group, slot) {
-        for (uint32_t i = 0; slot->is_guarded && unit_is_killable(&slot->unit) && i < UNIT_GROUPS;
+        for (uint32_t i = 0; slot->is_guarded && unit_is_killable(&slot->unit) && i < UNIT_CGROUPS;
              i++) {
             const struct gate_path group = group_of(&slot->unit, i);
 
             buf_printf(&lines, "%s%s", group.text, group.text[0] ? "\n" : "");
         }
     }
-    const int code = gate_list_groups(s->dir, &lines);
+    const int code = gate_list_cgroups(s->dir, &lines);
     s->why_sealed = code ? "their control groups could not be listed" : "";
     if (code) {
         ctl_warn("lock", "cannot write %s/groups: %s", s->dir, err_text(code));
@@ -153,29 +153,29 @@ static void kill_picked(struct unit_manager *s, enum unit_action action)
 {
     (void)action;
     UNIT_GROUP_EACH (&s->machine.group, slot) {
-        for (uint32_t i = 0; slot->is_picked && i < UNIT_GROUPS; i++) {
+        for (uint32_t i = 0; slot->is_picked && i < UNIT_CGROUPS; i++) {
             if (unit_cgroup(&slot->unit, i)[0]) {
-                gate_kill_group(group_of(&slot->unit, i).text);
+                gate_kill_cgroup(group_of(&slot->unit, i).text);
             }
         }
     }
 }
 
-static void treat_users(struct unit_manager *s, enum unit_action action)
+static void handle_mount_users(struct unit_manager *s, enum unit_action action)
 {
     static const int signals[UNIT_ACTION_TYPES] = {[UNIT_ACTION_END_USERS] = SIGTERM,
                                              [UNIT_ACTION_KILL_USERS] = SIGKILL};
 
     UNIT_GROUP_EACH (&s->machine.group, slot) {
         if (slot->is_picked) {
-            mount_users(slot->unit.where, signals[action], &s->action.output);
+            mount_signal_users(slot->unit.where, signals[action], &s->action.output);
         }
         if (slot->is_picked && signals[action] && s->action.output.size) {
             ctl_warn("lock", "%s is busy, so %s was sent to %s", slot->unit.id,
                      action == UNIT_ACTION_END_USERS ? "SIGTERM" : "SIGKILL", buf_str(&s->action.output));
         }
     }
-    finish(s, 0, NULL);
+    finish_action(s, 0, NULL);
 }
 
 bool unit_manager_kill(const struct unit_manager_task *task)
@@ -188,11 +188,11 @@ bool unit_manager_kill(const struct unit_manager_task *task)
     return may_run;
 }
 
-static void treat_gate(struct unit_manager *s, enum unit_action action)
+static void perform_gate_action(struct unit_manager *s, enum unit_action action)
 {
     if (action == UNIT_ACTION_OPEN_GATES) {
         s->opened_at_ms = mono_wall_ms();
-        finish(s, gate_open(s->dir), "open the gate");
+        finish_action(s, gate_open(s->dir), "open the gate");
     } else if (action == UNIT_ACTION_CLOSE_GATES) {
         gate_close(s->dir);
     } else if (action == UNIT_ACTION_SEAL) {
@@ -200,8 +200,8 @@ static void treat_gate(struct unit_manager *s, enum unit_action action)
     } else if (action == UNIT_ACTION_KILL) {
         (void)unit_manager_kill(&s->task);
     } else {
-        healing_disarm(s->task.reset.healing);
-        gate_remove(s->dir, "groups");
+        reset_timer_disarm(s->task.reset.timer);
+        gate_remove_file(s->dir, "groups");
     }
 }
 
@@ -274,26 +274,26 @@ static void warn(struct unit_manager *s, enum unit_action action)
     }
 }
 
-static void (*const doers[UNIT_ACTION_TYPES])(struct unit_manager *,
+static void (*const performers[UNIT_ACTION_TYPES])(struct unit_manager *,
                                         enum unit_action) = {[UNIT_ACTION_POLL] = call_systemctl,
-                                                            [UNIT_ACTION_FIND_COMPANIONS] = seek,
+                                                            [UNIT_ACTION_FIND_COMPANIONS] = find_companions,
                                                             [UNIT_ACTION_LIST_EARLIER] = call_systemctl,
                                                             [UNIT_ACTION_WRITE_GATES] = write_gates,
                                                             [UNIT_ACTION_RELOAD] = call_systemctl,
                                                             [UNIT_ACTION_LIST_CGROUPS] = list_groups,
-                                                            [UNIT_ACTION_OPEN_GATES] = treat_gate,
+                                                            [UNIT_ACTION_OPEN_GATES] = perform_gate_action,
                                                             [UNIT_ACTION_RESET_FAILED] = call_systemctl,
                                                             [UNIT_ACTION_START] = call_systemctl,
                                                             [UNIT_ACTION_LAUNCH] = call_systemctl,
                                                             [UNIT_ACTION_STOP] = call_systemctl,
-                                                            [UNIT_ACTION_NAME_USERS] = treat_users,
-                                                            [UNIT_ACTION_END_USERS] = treat_users,
-                                                            [UNIT_ACTION_KILL_USERS] = treat_users,
-                                                            [UNIT_ACTION_CLOSE_GATES] = treat_gate,
-                                                            [UNIT_ACTION_SEAL] = treat_gate,
-                                                            [UNIT_ACTION_KILL] = treat_gate,
+                                                            [UNIT_ACTION_NAME_USERS] = handle_mount_users,
+                                                            [UNIT_ACTION_END_USERS] = handle_mount_users,
+                                                            [UNIT_ACTION_KILL_USERS] = handle_mount_users,
+                                                            [UNIT_ACTION_CLOSE_GATES] = perform_gate_action,
+                                                            [UNIT_ACTION_SEAL] = perform_gate_action,
+                                                            [UNIT_ACTION_KILL] = perform_gate_action,
                                                             [UNIT_ACTION_KILL_PICKED] = kill_picked,
-                                                            [UNIT_ACTION_FORGET_CGROUPS] = treat_gate,
+                                                            [UNIT_ACTION_FORGET_CGROUPS] = perform_gate_action,
                                                             [UNIT_ACTION_REPORT] = report,
                                                             [UNIT_ACTION_WARN] = warn};
 
@@ -302,18 +302,18 @@ static void dispatch_event(struct unit_manager *s, const struct unit_event *even
     watch_groups(s);
     unit_machine_step(&s->machine, mono_now_ms(), event, &s->actions);
     if (!s->machine.is_polling) {
-        systemctl_give_up(&s->poll);
+        systemctl_cancel(&s->poll);
     }
     for (uint32_t i = 0; i < s->actions.count; i++) {
         const enum unit_action action = s->actions.items[i];
 
         if (action == s->machine.action) {
-            systemctl_give_up(&s->action);
+            systemctl_cancel(&s->action);
         }
-        doers[action](s, action);
+        performers[action](s, action);
     }
     if (!s->machine.action) {
-        systemctl_give_up(&s->action);
+        systemctl_cancel(&s->action);
     }
 }
 
@@ -381,7 +381,7 @@ static struct unit_event next_event(struct unit_manager *s)
                                          : (struct unit_event){.type = UNIT_EVENT_TIMER};
 }
 
-static void doze(struct unit_manager *s)
+static void wait_for_event(struct unit_manager *s)
 {
     const mono_ms now = mono_now_ms();
     const mono_ms step_at =
@@ -398,15 +398,15 @@ static void doze(struct unit_manager *s)
 static void take_turn(struct unit_manager *s)
 {
     struct unit_event event = next_event(s);
-    struct package_state sight;
+    struct package_state packages;
 
     if (unit_machine_needs_package_state(&s->machine, event.type)) {
-        sight = packages_poll(&s->packages, &s->machine.group);
-        event.sight = &sight;
+        packages = packages_poll(&s->packages, &s->machine.group);
+        event.package_state = &packages;
     }
     dispatch_event(s, &event);
     if (event.type == UNIT_EVENT_TIMER && !s->actions.count && !s->has_ended) {
-        doze(s);
+        wait_for_event(s);
     }
 }
 
@@ -417,7 +417,7 @@ static void find_root(struct unit_manager *s)
 {
     struct buf init = BUF_INIT;
 
-    (void)gate_get("/proc/1", "cgroup", &init);
+    (void)gate_read_file("/proc/1", "cgroup", &init);
     const char *root = strstr(buf_str(&init), "0::"),
                *end = root ? strstr(root, "/init.scope") : NULL;
     (void)snprintf(s->root, sizeof s->root, "%.*s", end ? (int)(end - root) - 3 : 0,
@@ -453,7 +453,7 @@ void unit_manager_run(void *arg)
     struct unit_manager *s =
         new_manager(task, SUBPROCESS_SOCKET, command != UNIT_COMMAND_WAIT || gate_kill(task->dir.text));
 
-    spawn_rename(task->how, "exec-units");
+    spawn_set_title(task->how, "exec-units");
     if (command != UNIT_COMMAND_WAIT) {
         dispatch_event(s, &(struct unit_event){.type = UNIT_EVENT_COMMAND, .command = command});
     }
@@ -462,7 +462,7 @@ void unit_manager_run(void *arg)
     }
 }
 
-uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
+uint32_t unit_manager_dry_run(const struct unit_manager_task *task, mono_ms until,
                           struct unit_manager_report *out)
 {
     struct unit_manager *s = new_manager(task, -1, false);
@@ -479,8 +479,8 @@ uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
         refused =
             t->slots[i].is_read && unit_group_find_refusal(t, &t->slots[i], out->status.why) ? i + 1 : refused;
     }
-    systemctl_give_up(&s->poll);
-    systemctl_give_up(&s->action);
+    systemctl_cancel(&s->poll);
+    systemctl_cancel(&s->action);
     forget_groups(s);
     mem_free(s);
     return refused;

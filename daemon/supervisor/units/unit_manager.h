@@ -50,7 +50,7 @@ void unit_manager_run(void *task); /* for subprocess_start() */
 
 /* Runs the unit manager in this process up to its first result, for --dry-run. Returns the 1-based
  * index of a named unit that is refused, or 0 if none is. */
-uint32_t unit_manager_try(const struct unit_manager_task *task, mono_ms until,
+uint32_t unit_manager_dry_run(const struct unit_manager_task *task, mono_ms until,
                           struct unit_manager_report *out);
 
 #endif

@@ -12,14 +12,14 @@
 #include "supervisor/lockfile/lock_file.h"
 
 enum {
-    AGAIN_MS = 1000,     /* between two starts of a unit manager */
+    RESTART_MS = 1000,     /* between two starts of a unit manager */
     STUCK_MS = 2000,     /* after the grace period, until a stop counts as stuck */
     COUNTDOWN_MS = 5000, /* minimum time between two reports of the time until the reset */
 };
 
 static const char has_died[] = "the process exec-units, which runs the units, has died";
 
-static void remember(struct units *u, enum unit_report_type news, const char *why)
+static void set_last_report(struct units *u, enum unit_report_type news, const char *why)
 {
     u->last = (struct unit_report){.news = news, .until = ctl_deadline(UNIT_FIRST_REPORT_MS)};
     (void)snprintf(u->last.why, sizeof u->last.why, "%s", why);
@@ -44,9 +44,9 @@ static int next_report(struct units *u, struct resource_context *c, struct unit_
     if (!u->manager.pid) {
         struct unit_manager_task task = u->task;
 
-        task.how = &c->how;
+        task.how = &c->spawn;
         task.last.command = last_command(u) == UNIT_COMMAND_START ? UNIT_COMMAND_KILL : last_command(u);
-        u->manager_at = ctl_deadline(AGAIN_MS);
+        u->manager_at = ctl_deadline(RESTART_MS);
         (void)subprocess_start(&u->manager, unit_manager_run, &task);
     }
     while ((code = subprocess_next(&u->manager, &report, sizeof report)) > 0 &&
@@ -88,7 +88,7 @@ static struct fitness evaluate_fitness(struct resource *r, struct resource_conte
     while ((code = next_report(u, c, &u->last)) > 0) {
     }
     if (code < 0) {
-        remember(u, UNIT_REPORT_UNFIT, has_died);
+        set_last_report(u, UNIT_REPORT_UNFIT, has_died);
     }
     c->fitness.leftover = u->last.is_stuck ? u->last.why : NULL;
     return unit_report_fitness(&u->last, mono_now_ms());
@@ -122,7 +122,7 @@ static int start_guardian(struct units *u, const struct resource_context *c)
     const struct tenure *t = &c->supervisor->tenure;
     const struct guard_times times = times_of(c);
     const struct spawn how = {
-        .title = c->how.title, .title_size = c->how.title_size, .enforce = enforce, .arg = u};
+        .title = c->spawn.title, .title_size = c->spawn.title_size, .enforce = enforce, .arg = u};
     struct buf environment = BUF_INIT;
 
     buf_printf(&environment, "RAFTD_LOCK=%s\nRAFTD_FENCE=%" PRIu64 "\n", c->inv->args[0],
@@ -142,7 +142,7 @@ static void fail(struct resource *r, const char *what, const char *why)
     struct trouble *trouble = resource_report_error(r, EVENT_FAILED);
     trouble->status = SUPERVISOR_LOST;
     trouble->ending = ENDING_DIED;
-    trouble->public_why = "a unit has failed or was stopped";
+    trouble->public_reason = "a unit has failed or was stopped";
     resource_report_cause(r, &(struct cause){.code = CAUSE_UNIT_FAILED});
     cause_copy_text(r->cause.output, sizeof r->cause.output,
                     cursor_over(r->error.message, strlen(r->error.message)));
@@ -164,7 +164,7 @@ static void start(struct resource *r, struct resource_context *c)
     if (code) {
         fail(r, "cannot guard the units: ", err_text(code));
     } else {
-        healing_arm(u->task.reset.healing);
+        reset_timer_arm(u->task.reset.timer);
         send_command(u, UNIT_COMMAND_START);
     }
 }
@@ -178,7 +178,7 @@ static void follow_pause(struct resource *r, struct resource_context *c)
     send_last_command(u);
 }
 
-static void take_news(struct units *u, struct resource_context *c,
+static void handle_report(struct units *u, struct resource_context *c,
                       const struct unit_report *report)
 {
     struct resource *r = &u->resource;
@@ -201,7 +201,7 @@ static void take_news(struct units *u, struct resource_context *c,
     }
 }
 
-static void take_news_of_stop(struct units *u, const struct unit_report *report)
+static void handle_stop_report(struct units *u, const struct unit_report *report)
 {
     if (report->news == UNIT_REPORT_STOPPING || report->news == UNIT_REPORT_STUCK) {
         u->last = *report;
@@ -209,7 +209,7 @@ static void take_news_of_stop(struct units *u, const struct unit_report *report)
     } else if (report->news == UNIT_REPORT_DOWN) {
         guard_end(&u->guard);
         u->task.last.command = UNIT_COMMAND_WAIT;
-        remember(u, UNIT_REPORT_UNFIT, "");
+        set_last_report(u, UNIT_REPORT_UNFIT, "");
         resource_report(&u->resource, EVENT_DOWN)->was_killed = mono_now_ms() >= u->kill_at;
     }
 }
@@ -237,7 +237,7 @@ static void report_stuck(struct units *u, const struct resource_context *c)
 {
     const mono_ms now = mono_now_ms();
     const mono_ms kill_at = mono_later(now, mono_earlier(u->kill_at, times_of(c).kill_at));
-    const mono_ms reset_at = healing_reset_at(u->task.reset.healing, kill_at);
+    const mono_ms reset_at = reset_timer_due(u->task.reset.timer, kill_at);
     const uint64_t left_ms = mono_left(now, reset_at);
 
     u->stuck_at = UINT64_MAX;
@@ -261,9 +261,9 @@ static void turn(struct resource *r, struct resource_context *c)
     while (!r->has_report && (is_stopped || last_command(u) == UNIT_COMMAND_START) &&
            (code = next_report(u, c, &report)) > 0) {
         if (last_command(u) == UNIT_COMMAND_START) {
-            take_news(u, c, &report);
+            handle_report(u, c, &report);
         } else {
-            take_news_of_stop(u, &report);
+            handle_stop_report(u, &report);
         }
     }
     if (code < 0) {
@@ -285,7 +285,7 @@ static void stop(struct resource *r, struct resource_context *c)
         u->manager.pid = u->guard.pid = 0;
         u->manager_at = 0;
     }
-    remember(u, UNIT_REPORT_STOPPING, UNIT_WHY_NO_ANSWER);
+    set_last_report(u, UNIT_REPORT_STOPPING, UNIT_WHY_NO_ANSWER);
     u->kill_at = ctl_deadline(is_orphan ? 0 : u->task.settings.grace_ms);
     u->stuck_at = u->kill_at + STUCK_MS;
     gate_close(u->task.dir.text);
@@ -305,7 +305,7 @@ static struct unit_machine_settings settings_of(const struct invocation *inv, ui
     return (struct unit_machine_settings){
         .grace_ms = grace_ms,
         .start_ms = options_number(inv, OPT_CHECK_START, 0),
-        .ends_users = inv->set[OPT_FORCE_UNMOUNT],
+        .kills_mount_users = inv->set[OPT_FORCE_UNMOUNT],
         .is_dry = inv->set[OPT_DRY_RUN],
         .overrides = {.needs_no_barrier = options_waive_barrier(inv),
                       .is_unsupervised = options_allow_unsupervised(inv)}};
@@ -318,7 +318,7 @@ static void reload(struct resource *r, struct resource_context *c)
     struct units *u = r->self;
 
     u->task.settings = settings_of(c->inv, c->supervisor->settings.grace_ms);
-    u->task.reset.healing->after_ms = options_number(c->inv, OPT_RESET_AFTER, 0);
+    u->task.reset.timer->after_ms = options_number(c->inv, OPT_RESET_AFTER, 0);
     u->stuck_at = c->supervisor->tenure.stuck[0] ? 0 : u->stuck_at;
     send_last_command(u);
 }
@@ -335,7 +335,7 @@ static int ask_systemd(struct units *u, struct invocation *inv, struct ctl_error
 
     u->task.warn = count_warning;
     u->task.arg = inv;
-    const uint32_t refused = unit_manager_try(&u->task, until, &report);
+    const uint32_t refused = unit_manager_dry_run(&u->task, until, &report);
     const struct fitness fitness = unit_report_fitness(&report.status, mono_now_ms());
 
     u->names = report.units;
@@ -343,7 +343,7 @@ static int ask_systemd(struct units *u, struct invocation *inv, struct ctl_error
         return 0;
     }
     (void)ctl_fail(e, -RD_ENOT_READY, "%s", fitness.why ? fitness.why : UNIT_WHY_NO_ANSWER);
-    return lock_file_blame(inv, refused ? inv->units.line[refused - 1] : 0, e);
+    return lock_file_locate_error(inv, refused ? inv->units.line[refused - 1] : 0, e);
 }
 
 static int check_names(const struct invocation *inv, struct ctl_error *e)
@@ -358,7 +358,7 @@ static int check_names(const struct invocation *inv, struct ctl_error *e)
             (void)ctl_fail(e, -RD_EINVALID, "--unit: '%s' %s", name,
                            is_own ? "has to run on each host, so it cannot run under a lock"
                                   : "is not the name of one unit, as in redis-server.service");
-            return lock_file_blame(inv, inv->units.line[i], e);
+            return lock_file_locate_error(inv, inv->units.line[i], e);
         }
     }
     return 0;
@@ -401,7 +401,7 @@ static int open_reset(struct units *u, const struct invocation *inv, struct ctl_
                         u->task.dir.text, err_text(code));
     }
     if (!inv->set[OPT_CLEAN_UP]) {
-        u->task.reset.healing->after_ms = options_number(inv, OPT_RESET_AFTER, 0);
+        u->task.reset.timer->after_ms = options_number(inv, OPT_RESET_AFTER, 0);
     }
     return 0;
 }
@@ -425,7 +425,7 @@ int units_open(struct units *u, struct invocation *inv, const char *dir, uint64_
         .task = {
             .names = &inv->units, .lock = inv->args[0], .settings = settings_of(inv, grace_ms)}};
     (void)snprintf(u->task.dir.text, sizeof u->task.dir.text, "%s", dir ? dir : "");
-    remember(u, UNIT_REPORT_UNFIT, "");
+    set_last_report(u, UNIT_REPORT_UNFIT, "");
     if (code) {
         return code;
     }

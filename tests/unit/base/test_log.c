@@ -365,7 +365,7 @@ static void say_to_a_stopped_reader(void *arg)
         log_info("m", "x", LOG_STR("end", "of line"));
     }
     for (int i = 0; i < CROWD; i++) { /* more than fits into the last bit of a buffer */
-        last_words_say("it ends");
+        last_words_print("it ends");
     }
     (void)take(ends[0], text, sizeof text);
     for (const char *at = text; (at = strstr(at, " info    m: x end=\"of line\"\n")); at++) {
@@ -450,8 +450,8 @@ static void a_full_pipe_does_not_stop_libraries(void **state)
 
 static void say_last_words(void)
 {
-    last_words_say("a \"page\" in C:\\data\x01 \xc3\xa9");
-    last_words_say("a \xff byte");
+    last_words_print("a \"page\" in C:\\data\x01 \xc3\xa9");
+    last_words_print("a \xff byte");
 }
 
 static void last_words_have_the_format_of_the_log(void **state)

@@ -40,7 +40,7 @@ static int all_closed(void)
     for (int fd = 0; fd <= 2; fd++) {
         (void)close(fd);
     }
-    if (stdfd_ensure()) {
+    if (stdfd_ensure_open()) {
         return 1;
     }
     for (int fd = 0; fd <= 2; fd++) {
@@ -69,7 +69,7 @@ static int the_middle_closed(void)
         return 1;
     }
     (void)close(1);
-    if (stdfd_ensure() || !is_null(1) || is_null(2)) {
+    if (stdfd_ensure_open() || !is_null(1) || is_null(2)) {
         return 2;
     }
     return write(2, &c, 1) == -1 && errno == EPIPE ? 0 : 3;
@@ -80,7 +80,7 @@ static int no_descriptors_left(void)
     const struct rlimit none = {0, 0};
 
     (void)close(0);
-    return setrlimit(RLIMIT_NOFILE, &none) == 0 && stdfd_ensure() == -EMFILE ? 0 : 1;
+    return setrlimit(RLIMIT_NOFILE, &none) == 0 && stdfd_ensure_open() == -EMFILE ? 0 : 1;
 }
 
 static void open_descriptors_stay_open(void **state)
@@ -91,7 +91,7 @@ static void open_descriptors_stay_open(void **state)
     for (int fd = 0; fd <= 2; fd++) {
         assert_int_equal(fstat(fd, &before[fd]), 0);
     }
-    assert_int_equal(stdfd_ensure(), 0);
+    assert_int_equal(stdfd_ensure_open(), 0);
     for (int fd = 0; fd <= 2; fd++) {
         assert_int_equal(fstat(fd, &after[fd]), 0);
         assert_int_equal(after[fd].st_ino, before[fd].st_ino);

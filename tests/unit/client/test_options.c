@@ -520,7 +520,7 @@ static void the_table_is_complete(void **state)
         assert_true((c->run != NULL) != (c->render != NULL));
         assert_true(strlen(c->name) < sizeof((struct admin_request *)0)->command);
         assert_false(c->no_batch && c->run);
-        assert_false(c->progress && (c->run || !c->unanswered));
+        assert_false(c->progress && (c->run || !c->advice_if_unanswered));
         help_command(c, &help);
         assert_non_null(strstr(buf_str(&help), c->name));
         for (const enum option_id *o = c->options; *o != OPT_END; o++) {

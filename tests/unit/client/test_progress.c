@@ -19,7 +19,7 @@ static void begin(enum progress_style style, uint64_t now)
 
 static void take(uint64_t now, const char *json)
 {
-    progress_take(&progress, json, strlen(json), now, &out);
+    progress_handle_report(&progress, json, strlen(json), now, &out);
 }
 
 /* What was to be written since the last look. */
@@ -71,13 +71,13 @@ static void steps_in_words(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         begin(PROGRESS_LINES, 1000);
-        take(1000 + PROGRESS_CALM_MS, cases[i][0]);
+        take(1000 + PROGRESS_DELAY_MS, cases[i][0]);
         expect(cases[i][1]);
         progress_end(&progress, &out);
         expect("");
     }
     begin(PROGRESS_LINES, 1000);
-    progress_take(&progress, NULL, 0, 2000, &out);
+    progress_handle_report(&progress, NULL, 0, 2000, &out);
     expect("the change is under way ...\n");
 }
 
@@ -89,9 +89,9 @@ static void a_quick_change_is_not_shown(void **state)
     for (size_t i = 0; i < 2; i++) {
         begin(styles[i], 1000);
         take(1000, STEP("dialling"));
-        take(1000 + PROGRESS_CALM_MS - 1, STEP("committing"));
-        assert_int_equal(progress_due(&progress), 1000 + PROGRESS_CALM_MS);
-        progress_tick(&progress, 1000 + PROGRESS_CALM_MS - 1, &out);
+        take(1000 + PROGRESS_DELAY_MS - 1, STEP("committing"));
+        assert_int_equal(progress_due(&progress), 1000 + PROGRESS_DELAY_MS);
+        progress_tick(&progress, 1000 + PROGRESS_DELAY_MS - 1, &out);
         progress_end(&progress, &out);
         expect("");
     }
@@ -101,11 +101,11 @@ static void while_raftd_reports_nothing(void **state)
 {
     (void)state;
     progress_begin(&progress, PROGRESS_TERMINAL, 1000);
-    progress_await(&progress, "waiting ...");
-    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_UNHEARD_MS);
-    progress_tick(&progress, 1000 + PROGRESS_UNHEARD_MS - 1, &out);
+    progress_set_waiting_text(&progress, "waiting ...");
+    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_NO_REPORT_MS);
+    progress_tick(&progress, 1000 + PROGRESS_NO_REPORT_MS - 1, &out);
     expect("");
-    progress_tick(&progress, 1000 + PROGRESS_UNHEARD_MS, &out);
+    progress_tick(&progress, 1000 + PROGRESS_NO_REPORT_MS, &out);
     expect("\rwaiting ...");
     assert_true(progress_due(&progress) == UINT64_MAX);
     take(5000, PERCENT(7));
@@ -119,10 +119,10 @@ static void reports_replace_the_waiting_text(void **state)
 {
     (void)state;
     progress_begin(&progress, PROGRESS_TERMINAL, 1000);
-    progress_await(&progress, "waiting ...");
+    progress_set_waiting_text(&progress, "waiting ...");
     take(1010, STEP("dialling"));
-    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_CALM_MS);
-    progress_tick(&progress, 1000 + PROGRESS_CALM_MS, &out);
+    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_DELAY_MS);
+    progress_tick(&progress, 1000 + PROGRESS_DELAY_MS, &out);
     expect("\rdialling ...");
 }
 
@@ -133,7 +133,7 @@ static void lines_do_not_show_the_waiting_text(void **state)
     (void)state;
     for (size_t i = 0; i < 2; i++) {
         begin(styles[i], 1000);
-        progress_await(&progress, "waiting ...");
+        progress_set_waiting_text(&progress, "waiting ...");
         assert_true(progress_due(&progress) == UINT64_MAX);
         progress_tick(&progress, 9000, &out);
         progress_end(&progress, &out);
@@ -147,8 +147,8 @@ static void a_slow_change_is_shown_after_the_calm(void **state)
     begin(PROGRESS_LINES, 1000);
     take(1001, STEP("dialling"));
     take(1002, STEP("committing"));
-    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_CALM_MS);
-    progress_tick(&progress, 1000 + PROGRESS_CALM_MS, &out);
+    assert_int_equal(progress_due(&progress), 1000 + PROGRESS_DELAY_MS);
+    progress_tick(&progress, 1000 + PROGRESS_DELAY_MS, &out);
     expect("waiting for a majority to store the change ...\n"); /* the newest alone */
     assert_true(progress_due(&progress) == UINT64_MAX);
     progress_tick(&progress, 9000, &out);

@@ -222,7 +222,7 @@ struct member *world_open_silent(struct world *w, raft_id id)
     struct tls_context *tls = w->with_tls ? certs_context(id) : NULL;
     struct net_config config = {
         .tls = tls,
-        .plain_too = w->plain_too,
+        .allows_plain = w->plain_too,
         .listen = {.host = "127.0.0.1", .port = m->port},
         .backoff_max_ms = w->backoff_max_ms,
         .user_timeout_ms = 5000,
@@ -505,7 +505,7 @@ struct link *stage_link(struct stage *s)
 
 bool trouble_has(struct stage *s, const char *text)
 {
-    return strstr(net_trouble(s->m->net, 2), text) != NULL;
+    return strstr(net_link_error(s->m->net, 2), text) != NULL;
 }
 
 int stage_accept(struct stage *s)

@@ -251,7 +251,7 @@ static void a_target_without_a_port(void **state)
     until(&w, m->fails[2] == 1);
     assert_int_equal(m->fail_code, -RD_EINVALID);
     assert_string_equal(m->fail_why, "the address \"nonsense\" is not HOST:PORT");
-    link_owe_down(link_find(m->net, 2)); /* the other report does not repeat it */
+    link_report_down(link_find(m->net, 2)); /* the other report does not repeat it */
     until(&w, m->downs[2] == 1);
     still_ms(&w, 100, m->fails[2] == 1); /* there is nothing to try again */
     world_done(&w);

@@ -24,7 +24,7 @@ static void up_and_down(void **state)
     assert_true(trouble_has(&s, "connecting to 127.0.0.1:"));
     assert_false(world_is_up(&s.w, 1, 2));
     int fd = stage_up(&s, 1);
-    assert_string_equal(net_trouble(s.m->net, 2), "");
+    assert_string_equal(net_link_error(s.m->net, 2), "");
     assert_int_equal(s.m->hellos_count, 1);
     assert_int_equal(world_stats(&s.w, 1).outbound, 1);
     assert_int_equal(s.m->downs[2], 0);
@@ -72,7 +72,7 @@ static void connection_refused(void **state)
     (void)snprintf(text, sizeof text, "connection refused by 127.0.0.1:%u, 3 tries", s.port);
     log_catch();
     /* The queued connection is reset. After that the port refuses. */
-    until(&s.w, strcmp(net_trouble(s.m->net, 2), text) == 0);
+    until(&s.w, strcmp(net_link_error(s.m->net, 2), text) == 0);
     assert_int_equal(log_release("connection refused by"), 1);
     assert_int_equal(s.m->downs[2], 0); /* it never was up */
     stage_done(&s);
@@ -641,7 +641,7 @@ static void unreachable_address(void **state)
     struct member *m = world_open(&w, 1);
     net_set_targets(m->net, &target, 1);
     assert_int_equal(link_find(m->net, 2)->state, LINK_WAITING); /* the kernel refuses at once */
-    assert_non_null(strstr(net_trouble(m->net, 2), "cannot connect to 255.255.255.255:7400: "));
+    assert_non_null(strstr(net_link_error(m->net, 2), "cannot connect to 255.255.255.255:7400: "));
     world_done(&w);
 }
 
@@ -657,7 +657,7 @@ static void an_added_server_is_dialled_without_a_wait(void **state)
     net_set_targets(m->net, &target, 1);
     net_set_targets(m->net, &target, 1);
     assert_int_equal(link_find(m->net, 2)->tries, 1);
-    target.now = true;
+    target.is_urgent = true;
     net_set_targets(m->net, &target, 1);
     assert_int_equal(link_find(m->net, 2)->tries, 2);
     world_done(&w);
@@ -712,7 +712,7 @@ static void not_an_address(void **state)
     log_catch();
     net_set_targets(m->net, &target, 1);
     assert_int_equal(log_release("is not HOST:PORT"), 1);
-    assert_string_equal(net_trouble(m->net, 2), "the address \"nonsense\" is not HOST:PORT");
+    assert_string_equal(net_link_error(m->net, 2), "the address \"nonsense\" is not HOST:PORT");
     still_ms(&w, 30, link_find(m->net, 2)->state == LINK_WAITING);
     world_done(&w);
 }

@@ -234,7 +234,7 @@ static void a_shortage_is_logged_once_a_minute(void **state)
     (void)state;
     world_init(&w);
     struct listener *l = open_on(&w, "127.0.0.1", &count);
-    l->kind->said = 0; /* other tests have had a shortage */
+    l->kind->logged_at = 0; /* other tests have had a shortage */
     log_catch();
     for (uint32_t i = 1; i <= 10; i++) {
         int fd = raw_connect(port_of(l));
@@ -245,7 +245,7 @@ static void a_shortage_is_logged_once_a_minute(void **state)
         accepted_close();
         assert_int_equal(close(fd), 0);
     }
-    l->kind->said -= SHORTAGE_SAID_MS; /* a minute ago */
+    l->kind->logged_at -= SHORTAGE_LOG_MS; /* a minute ago */
     accept_without_descriptors(l);
     assert_int_equal(log_release("raise LimitNOFILE"), 2);
     listener_free(l);

@@ -204,7 +204,7 @@ static void messages_without_a_link_are_dropped(void **state)
     struct member *one = world_open(&w, 1);
     send_heartbeat(&w, 1, 2, 1);
     assert_false(net_is_connected(one->net, 2));
-    assert_string_equal(net_trouble(one->net, 2), "no link is kept to this node");
+    assert_string_equal(net_link_error(one->net, 2), "no link is kept to this node");
     assert_int_equal(world_stats(&w, 1).dropped, 0);
     world_done(&w);
 }
@@ -222,9 +222,9 @@ static void refusal_reaches_both_sides(void **state)
     world_target(&w, 1, 2, 0);
     world_target(&w, 2, 1, 0);
     until(&w, world_stats(&w, 1).refused_hellos >= 4);
-    until(&w, strstr(net_trouble(one->net, 2), "refused: wrong_cluster: node 2 is not liked"));
-    until(&w, strstr(net_trouble(two->net, 1), "refused by 127.0.0.1:"));
-    assert_non_null(strstr(net_trouble(two->net, 1), " (wrong_cluster): "));
+    until(&w, strstr(net_link_error(one->net, 2), "refused: wrong_cluster: node 2 is not liked"));
+    until(&w, strstr(net_link_error(two->net, 1), "refused by 127.0.0.1:"));
+    assert_non_null(strstr(net_link_error(two->net, 1), " (wrong_cluster): "));
     assert_false(world_is_up(&w, 1, 2));
     assert_false(world_is_up(&w, 2, 1));
     assert_int_equal(one->hellos_count, 0);

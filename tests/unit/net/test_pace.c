@@ -52,7 +52,7 @@ static uint64_t wire_run(struct wire *w, uint32_t ms)
     while (w->ms < end) {
         size_t allowed = pace_update(&w->pace, &w->sight);
         pace_wrote(&w->pace, allowed);
-        pace_is_short(&w->pace, true);
+        pace_set_limited(&w->pace, true);
         w->written += allowed;
         for (uint32_t i = 0; i < w->pace.wait_ms; i++) {
             wire_pass(w);
@@ -119,7 +119,7 @@ static void small_messages_are_not_delayed(void **state)
     pace_init(&p);
     assert_int_equal(pace_allowed(&p, -1), PACE_WINDOW_MIN);
     pace_wrote(&p, 1000);
-    pace_is_short(&p, false);
+    pace_set_limited(&p, false);
     assert_int_equal(pace_allowed(&p, -1), PACE_WINDOW_MIN - 1000);
     assert_int_equal(p.window, PACE_WINDOW_MIN);
 }

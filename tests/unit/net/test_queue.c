@@ -68,9 +68,9 @@ static void lanes(void **state)
 
     (void)state;
     assert_int_equal(queue_lane_of(&msg), QUEUE_URGENT);
-    msg.raft.behind = true;
+    msg.raft.keep_order = true;
     assert_int_equal(queue_lane_of(&msg), QUEUE_BULK);
-    msg.raft.behind = false;
+    msg.raft.keep_order = false;
     msg.raft.entries_count = 1;
     assert_int_equal(queue_lane_of(&msg), QUEUE_BULK);
     msg.type = PEER_FORWARD;

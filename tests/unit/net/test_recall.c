@@ -155,8 +155,8 @@ static void a_trial_does_not_dial_it(void **state)
     dial_name();
     const int fd = stage_up(&s, 1);
     struct link *l = stage_link(&s);
-    link_try(l, &l->asking, &(struct trial_spec){.kind = PEER_TRIAL_ASK, .id = 2});
-    until(&s.w, net_tried(s.m->net, 2, &why) == NET_TRIAL_UNRESOLVED);
+    link_start_trial(l, &l->asking, &(struct trial_spec){.kind = PEER_TRIAL_ASK, .id = 2});
+    until(&s.w, net_trial_result(s.m->net, 2, &why) == NET_TRIAL_UNRESOLVED);
     assert_false(is_dialed());
     assert_int_equal(close(fd), 0);
 }

@@ -357,10 +357,10 @@ static void tls_to_a_node_without_it(void **state)
     (void)world_open(&w, 1);
     log_catch();
     world_target(&w, 1, 2, 0);
-    until(&w, strstr(net_trouble(w.members[0].net, 2), "speaks no TLS; set [tls] there"));
+    until(&w, strstr(net_link_error(w.members[0].net, 2), "speaks no TLS; set [tls] there"));
     assert_int_equal(log_release("speaks TLS; set [tls] here"), 1);
     world_target(&w, 2, 1, 0);
-    until(&w, strstr(net_trouble(w.members[1].net, 1), "this node takes TLS only"));
+    until(&w, strstr(net_link_error(w.members[1].net, 1), "this node takes TLS only"));
     world_done(&w);
 }
 

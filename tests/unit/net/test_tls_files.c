@@ -189,10 +189,10 @@ static void names_that_go_clients_accept(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof good / sizeof good[0]; i++) {
-        assert_true(tls_name_is_host(good[i]));
+        assert_true(tls_name_is_valid_host(good[i]));
     }
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        assert_false(tls_name_is_host(bad[i]));
+        assert_false(tls_name_is_valid_host(bad[i]));
     }
 }
 

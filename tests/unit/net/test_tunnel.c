@@ -112,7 +112,7 @@ static struct end end_silent(struct rig *r)
     struct end e = end_plain(r);
 
     assert_int_equal(setsockopt(e.server, SOL_SOCKET, SO_SNDBUF, &(int){BUFFER}, sizeof(int)), 0);
-    e.tunnel = tunnels_enter(r->ts, e.server, changed, NULL);
+    e.tunnel = tunnels_accept(r->ts, e.server, changed, NULL);
     e.tls = SSL_new(r->ctx);
     assert_int_equal(SSL_set_fd(e.tls, e.fd), 1);
     return e;
@@ -121,7 +121,7 @@ static struct end end_silent(struct rig *r)
 static void server_close(struct end *e)
 {
     if (e->tunnel) {
-        tunnel_let_go(e->tunnel);
+        tunnel_release(e->tunnel);
     }
     e->tunnel = NULL;
 }
@@ -160,7 +160,7 @@ static struct end end_open(struct rig *r)
     struct end e = end_silent(r);
 
     assert_int_equal(shake(&e), 1);
-    soon(r, !tunnel_is_shaking(e.tunnel));
+    soon(r, !tunnel_is_handshaking(e.tunnel));
     return e;
 }
 
@@ -168,7 +168,7 @@ static ssize_t server_read(struct end *e, void *data, size_t size)
 {
     ssize_t n = -EAGAIN;
 
-    soon(e->r, n != -EAGAIN || (!tunnel_is_shaking(e->tunnel) &&
+    soon(e->r, n != -EAGAIN || (!tunnel_is_handshaking(e->tunnel) &&
                                 (n = tunnel_read(e->tunnel, data, size)) != -EAGAIN));
     return n;
 }

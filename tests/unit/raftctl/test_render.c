@@ -230,9 +230,9 @@ static void status_survives_nonsense(void **state)
         render_member(&(struct command_result){&quiet, &none, value}, &out);
         render_removed(&(struct command_result){&quiet, &none, value}, &out);
         render_replaced(&(struct command_result){&quiet, &none, value}, &out);
-        render_hand_over(&(struct command_result){&quiet, &none, value}, &out);
+        render_handover(&(struct command_result){&quiet, &none, value}, &out);
         render_watch(value, &out);
-        render_where(value, &out);
+        state_put_summary(value, &out);
         json_decref(value);
     }
     render_watch(NULL, &out);
@@ -248,7 +248,7 @@ static void expect_where(const char *json, const char *text)
     struct buf out = BUF_INIT;
     json_t *value = parse(json);
 
-    render_where(value, &out);
+    state_put_summary(value, &out);
     assert_string_equal(buf_str(&out), text);
     json_decref(value);
     buf_done(&out);
@@ -302,18 +302,18 @@ static void changes(void **state)
     expect(render_replaced, "{\"added\":5,\"removed\":3,\"index\":20}",
            "node 5 replaces node 3 (index 20)\n");
     expect(render_replaced, "{}", "node - replaces node -\n");
-    expect(render_hand_over, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4}",
+    expect(render_handover, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4}",
            "node 1 handed over to node 2, term 8, writes waited 4ms\n");
-    expect(render_hand_over, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":1250}",
+    expect(render_handover, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":1250}",
            "node 1 handed over to node 2, term 8, writes waited 1.2s\n");
-    expect(render_hand_over, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":null}",
+    expect(render_handover, "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":null}",
            "node 1 handed over to node 2, term 8\n");
-    expect(render_hand_over, "{\"from\":1,\"to\":2,\"term\":null,\"gap_ms\":null}",
+    expect(render_handover, "{\"from\":1,\"to\":2,\"term\":null,\"gap_ms\":null}",
            "node 1 is handing over to node 2\n");
-    expect(render_hand_over, "{\"from\":1,\"to\":null,\"term\":null}", "node 1 is handing over\n");
-    expect(render_hand_over, "{\"from\":2,\"to\":2,\"term\":8,\"gap_ms\":0}",
+    expect(render_handover, "{\"from\":1,\"to\":null,\"term\":null}", "node 1 is handing over\n");
+    expect(render_handover, "{\"from\":2,\"to\":2,\"term\":8,\"gap_ms\":0}",
            "node 2 leads already\n");
-    expect(render_hand_over, "{}", "node - is handing over\n");
+    expect(render_handover, "{}", "node - is handing over\n");
 }
 
 static void small_answers(void **state)
@@ -423,7 +423,7 @@ static void wait_conditions(void **state)
 static uint64_t target(const char *json)
 {
     json_t *value = parse(json);
-    uint64_t result = wait_target(value);
+    uint64_t result = wait_target_index(value);
 
     json_decref(value);
     return result;

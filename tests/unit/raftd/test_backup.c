@@ -166,7 +166,7 @@ enum store_file_status server_files_status(const struct server *s)
     return fake.files;
 }
 
-bool server_snapshots_wait(const struct server *s)
+bool server_snapshots_are_blocked(const struct server *s)
 {
     (void)s;
     return fake.disk_hangs;
@@ -211,7 +211,7 @@ void stream_put_tail(struct buf *out, uint64_t bytes)
     (void)bytes;
 }
 
-void report_backup(struct buf *out, raft_index index, uint64_t revision, uint64_t bytes,
+void report_put_backup(struct buf *out, raft_index index, uint64_t revision, uint64_t bytes,
                    bool is_unconfirmed)
 {
     fake.is_unconfirmed = is_unconfirmed;

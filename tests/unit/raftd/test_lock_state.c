@@ -87,7 +87,7 @@ const void *admin_call_detail(const struct admin_call *call)
 {
     return commands_lock_state_table[1].detail;
 }
-bool admin_call_may(const struct admin_call *call, enum admin_permission permission)
+bool admin_call_has_permission(const struct admin_call *call, enum admin_permission permission)
 {
     return false;
 }

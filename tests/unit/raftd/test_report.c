@@ -89,8 +89,8 @@ static struct report_status sample_leader(void)
         .leader = leader_1,
         .commit = 20,
         .applied = 20,
-        .first = 1,
-        .last = 21,
+        .first_index = 1,
+        .last_index = 21,
         .revision = 9,
         .level = 2,
         .keys = 5,
@@ -103,11 +103,11 @@ static struct report_status sample_leader(void)
         .digest_index = 20,
         .digest = 0x1f,
         .voters = 3,
-        .need = 2,
+        .majority = 2,
         .tally = {3, 3, 3},
         .health = {.result = {.status = HEALTH_HEALTHY, .tolerates = 1},
                    .summary = "healthy: 3 voters",
-                   .by = 1},
+                   .reported_by = 1},
         .disk_state = "ok",
         .tls = {.is_on = true,
                 .cert_until_s = 1798761600,
@@ -139,7 +139,7 @@ static void test_status_of_a_leader(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_status(&out, &s);
+    report_put_status(&out, &s);
     expect_file(&out, "raftd/expected/status-leader.json");
 }
 
@@ -162,7 +162,7 @@ static void test_status_of_an_unconfigured_node(void **state)
 
     (void)state;
     (void)snprintf(s.public.reason, sizeof s.public.reason, "waits for \"bootstrap\"");
-    report_status(&out, &s);
+    report_put_status(&out, &s);
     expect_file(&out, "raftd/expected/status-unconfigured.json");
 }
 
@@ -173,7 +173,7 @@ static void test_failure_tolerance_never_wraps(void **state)
 
     (void)state;
     s.tally = (struct raft_tally){1, 1, 1};
-    report_status(&out, &s);
+    report_put_status(&out, &s);
     assert_non_null(strstr(buf_str(&out), "\"reachable\":1,\"failure_tolerance\":0,\"able\":1}"));
     buf_done(&out);
 }
@@ -187,7 +187,7 @@ static void test_members(void **state)
     s.members.count = 0;
     s.members.pending = true;
     s.members.index = 12;
-    report_members(&out, &s.members);
+    report_put_members(&out, &s.members);
     expect(&out, "{\"index\":12,\"pending\":true,\"members\":[]}");
 }
 
@@ -202,11 +202,11 @@ static void test_members_as_a_follower_is_told(void **state)
     s.members.rows[0].match_index = 19;
     s.members.rows[0].lag = 2;
     s.members.rows[0].contact_ms = REPORT_UNKNOWN; /* it has not answered yet */
-    report_members(&out, &s.members);
+    report_put_members(&out, &s.members);
     assert_non_null(strstr(buf_str(&out), "\"match_index\":19,\"lag\":2,\"contact_ms\":null,"));
     out.size = 0;
     memset(s.public.reason, 'r', sizeof s.public.reason - 1);
-    report_status(&out, &s);
+    report_put_status(&out, &s);
     assert_non_null(strstr(buf_str(&out), s.public.reason));
     buf_done(&out);
 }
@@ -219,7 +219,7 @@ static void test_leader(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_leader(&out, &s.public, &leader_1);
+    report_put_leader(&out, &s.public, &leader_1);
     expect_file(&out, "raftd/expected/leader.json");
 }
 
@@ -230,9 +230,9 @@ static void test_is_leader(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_is_leader(&out, &s.public);
+    report_put_is_leader(&out, &s.public);
     expect(&out, "{\"is_leader\":true,\"fence\":7,\"lease_remaining_ms\":390}");
-    report_is_leader(&out, &follower);
+    report_put_is_leader(&out, &follower);
     expect(&out, "{\"is_leader\":false,\"fence\":8,\"lease_remaining_ms\":0}");
 }
 
@@ -243,7 +243,7 @@ static void test_watch(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_watch(&out, &p, &nobody);
+    report_put_watch(&out, &p, &nobody);
     expect_file(&out, "raftd/expected/watch.json");
 }
 
@@ -255,7 +255,7 @@ static void test_bootstrap(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_bootstrap(&out, &cluster);
+    report_put_bootstrap(&out, &cluster);
     expect(&out, "{\"cluster_id\":\"cdcdcdcdcdcdcdcdcdcdcdcdcdcdcdcd\"}");
 }
 
@@ -267,16 +267,16 @@ static void test_membership_changes(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 4},
+    report_put_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 4},
                   &(struct peer_change_reply){.index = 12, .role = RAFT_VOTER}, &names);
     expect(&out, "{\"id\":4,\"role\":\"voter\",\"index\":12,\"name\":\"b\"}");
-    report_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_DEMOTE, .id = 4},
+    report_put_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_DEMOTE, .id = 4},
                   &(struct peer_change_reply){.index = 13, .role = RAFT_LEARNER}, &names);
     expect(&out, "{\"id\":4,\"role\":\"learner\",\"index\":13,\"name\":\"b\"}");
-    report_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_REMOVE, .id = 3},
+    report_put_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_REMOVE, .id = 3},
                   &(struct peer_change_reply){.index = 14}, &names);
     expect(&out, "{\"id\":3,\"index\":14,\"name\":\"b\"}");
-    report_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
+    report_put_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
                   &(struct peer_change_reply){.index = 15}, &names);
     expect_file(&out, "raftd/expected/replace.json");
 }
@@ -288,11 +288,11 @@ static void test_hand_over(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_change(&out, &asked, &done, &names);
+    report_put_change(&out, &asked, &done, &names);
     expect(&out,
            "{\"from\":1,\"to\":2,\"term\":8,\"gap_ms\":4,\"from_name\":\"a\",\"to_name\":\"b\"}");
     done.term = 0; /* --no-wait: the end is not known */
-    report_change(&out, &asked, &done, &names);
+    report_put_change(&out, &asked, &done, &names);
     expect_file(&out, "raftd/expected/handover-started.json");
 }
 
@@ -304,10 +304,10 @@ static void test_progress(void **state)
     struct buf out = BUF_INIT;
 
     (void)state;
-    report_progress(&out, &four, &r, "");
+    report_put_progress(&out, &four, &r, "");
     expect_file(&out, "raftd/expected/progress-catching-up.json");
     r = (struct peer_change_reply){.step = PEER_CHANGE_HANDING_OVER};
-    report_progress(&out, &best, &r, "");
+    report_put_progress(&out, &best, &r, "");
     expect(&out, "{\"progress\":{\"step\":\"handing_over\",\"id\":null}}");
 }
 

@@ -20,7 +20,7 @@ static void note(void *server, void *client, const char *doubt)
 
 static void take(void)
 {
-    shared_read_ask(&shared_read);
+    shared_read_start(&shared_read);
 }
 
 static void turn(void)

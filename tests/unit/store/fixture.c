@@ -358,7 +358,7 @@ void fixture_assert_loads(struct store *s, const struct fixture_log *log, raft_i
 
     for (raft_index first = base + 1; first <= log->count; first++) {
         uint64_t left = log->count - first + 1;
-        uint32_t count = store_load(s, first, AT_ONCE, UINT64_MAX, out);
+        uint32_t count = store_load_entries(s, first, AT_ONCE, UINT64_MAX, out);
 
         assert_int_equal(count, min_u64(left, AT_ONCE));
         for (uint32_t i = 0; i < count; i++) {

@@ -200,7 +200,7 @@ void rig_submit(struct store_batch batch)
 
 static int end_job(const struct store_worker *worker, sem_t *gate, enum store_batch_route completes)
 {
-    uint64_t seq = 0, want = rig.committer->way == completes ? rig.committer->batch.seq : 0;
+    uint64_t seq = 0, want = rig.committer->route == completes ? rig.committer->batch.seq : 0;
 
     assert_int_equal(sem_post(gate), 0);
     assert_int_equal(poll(&(struct pollfd){worker->event_fd, POLLIN, 0}, 1, WAIT_MS), 1);
@@ -212,7 +212,7 @@ static int end_job(const struct store_worker *worker, sem_t *gate, enum store_ba
 
 void rig_end_sync(void)
 {
-    assert_int_equal(rig.committer->way, STORE_BY_JOURNAL);
+    assert_int_equal(rig.committer->route, STORE_BY_JOURNAL);
     assert_int_equal(end_job(&rig.committer->syncer, &may_sync, STORE_BY_JOURNAL), 0);
 }
 
@@ -224,11 +224,11 @@ int rig_end_commit(void)
 
 bool rig_complete(void)
 {
-    if (rig.committer->way == STORE_BY_JOURNAL) {
+    if (rig.committer->route == STORE_BY_JOURNAL) {
         rig_end_sync();
         return true;
     }
-    while (rig.committer->way != STORE_NO_BATCH) {
+    while (rig.committer->route != STORE_NO_BATCH) {
         assert_int_equal(rig_end_commit(), 0);
     }
     return false;

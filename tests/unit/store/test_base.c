@@ -106,7 +106,7 @@ static void deleted_entries_are_gone(void **state)
     struct store *s = begin(*state, &log, 30);
 
     write_with_base(s, &log, 2, 10, 0, false);
-    assert_int_equal(store_load(s, 11, 1, 1000, &e), 1); /* visible at once */
+    assert_int_equal(store_load_entries(s, 11, 1, 1000, &e), 1); /* visible at once */
     assert_int_equal(e.index, 11);
     blob_unref(e.data);
     store_close(s);

@@ -113,7 +113,7 @@ static bool covers(const char *dir, uint64_t bytes)
 
     assert_int_equal(store_env_open(dir, "log", FIXTURE_MAP_SIZE, &env), 0);
     store_reserve_init(&r, &env);
-    (void)store_reserve_keep(&r, &news);
+    (void)store_reserve_refill(&r, &news);
     bool covered = store_reserve_covers(&r, &need, &news);
     store_env_close(&env);
     return covered;

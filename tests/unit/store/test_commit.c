@@ -126,7 +126,7 @@ static void loads_cross_lmdb_and_both_tails(void **state)
     fixture_log_cut(&rig.story.log, 7);
     write_by_journal(5, 100);
     for (uint64_t bytes = 0; bytes < 1200; bytes++) {
-        uint32_t count = store_load(rig.store, 1, 16, bytes, out);
+        uint32_t count = store_load_entries(rig.store, 1, 16, bytes, out);
 
         assert_int_equal(count, bytes < 100 ? 1 : bytes / 100);
         for (uint32_t i = 0; i < count; i++) {
@@ -171,7 +171,7 @@ static void pages_are_free_only_after_their_commit(void **state)
     rig_start();
     write_by_journal(4, QUARTER);
     rig_submit(rig_entry(10));
-    assert_int_equal(rig.committer->way, STORE_DIRECT_WAITS);
+    assert_int_equal(rig.committer->route, STORE_DIRECT_WAITS);
     rig_crash();
     forget_entry();
     rig_start();
@@ -238,7 +238,7 @@ static uint64_t write_until_direct(void)
 
     for (uint64_t bytes = 0;; bytes += PAYLOAD) {
         rig_submit(rig_entry(PAYLOAD));
-        if (rig.committer->way != STORE_BY_JOURNAL) {
+        if (rig.committer->route != STORE_BY_JOURNAL) {
             return bytes;
         }
         rig_end_sync();

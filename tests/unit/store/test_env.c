@@ -55,7 +55,7 @@ static void named_records_survive(void **state)
     assert_int_equal(store_env_get(&env, txn, "hs", &value), MDB_NOTFOUND);
     assert_int_equal(store_env_put(&env, txn, "hs", "one", 3), 0);
     assert_int_equal(store_env_put(&env, txn, "hs", "three", 5), 0);
-    assert_int_equal(store_env_end(&txn, 0), 0);
+    assert_int_equal(store_env_end_txn(&txn, 0), 0);
     assert_null(txn);
     store_env_close(&env);
 

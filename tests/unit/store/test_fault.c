@@ -144,7 +144,7 @@ static void read_past_the_end(void *arg)
     const char *path = arg;
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
-    store_fault_guard("/the/data_dir");
+    store_fault_catch_sigbus("/the/data_dir");
     volatile char *page = mmap(NULL, 4096, PROT_READ, MAP_SHARED, fd, 0);
     (void)page[0]; /* the file does not have this page: SIGBUS */
 }
@@ -178,7 +178,7 @@ static void fail_a_write(void *dir)
     struct sigaction action;
 
     info.si_addr = page;
-    store_fault_guard(dir);
+    store_fault_catch_sigbus(dir);
     assert_int_equal(sigaction(SIGBUS, NULL, &action), 0);
     action.sa_sigaction(SIGBUS, &info, NULL);
 }

@@ -56,7 +56,7 @@ static struct store_space_need need_of(uint64_t size)
 {
     struct store_space_need need = {0};
 
-    store_reserve_record(size, 4096, &need);
+    store_need_add_record(size, 4096, &need);
     return need;
 }
 
@@ -98,7 +98,7 @@ static void blocks_are_allocated_ahead_of_the_file(void **state)
     store_reserve_init(&r, &env);
     store_reserve_get(&r, &now);
     assert_false(now.low);
-    assert_int_equal(store_reserve_keep(&r, &news), 0);
+    assert_int_equal(store_reserve_refill(&r, &news), 0);
     store_reserve_get(&r, &now);
     assert_false(now.low || news);
     assert_true(now.wanted_bytes > 0 && now.wanted_bytes <= 64 * MIB);
@@ -152,7 +152,7 @@ static void use_free_pages(void *arg)
     fixture_fill_disk(dir);
     assert_int_equal(store_env_open(dir, "state", FIXTURE_MAP_SIZE, &env), 0);
     store_reserve_init(&r, &env);
-    assert_int_equal(store_reserve_keep(&r, &news), STORE_RESERVE_AGAIN_MS);
+    assert_int_equal(store_reserve_refill(&r, &news), STORE_RESERVE_AGAIN_MS);
     assert_true(news);
     store_reserve_get(&r, &now);
     assert_true(now.low && now.ahead_bytes < MIB / 2 && now.wanted_bytes == MIB);
@@ -201,9 +201,9 @@ static void append_within_estimate(const struct store_env *env, uint8_t round, s
         uint8_t name[] = {round, i};
         MDB_val key = {sizeof name, name}, value = {size, NULL};
         assert_int_equal(mdb_put(txn, env->named, &key, &value, MDB_RESERVE), 0);
-        store_reserve_record(sizeof name + size, env->page, &need);
+        store_need_add_record(sizeof name + size, env->page, &need);
     }
-    assert_int_equal(store_env_end(&txn, 0), 0);
+    assert_int_equal(store_env_end_txn(&txn, 0), 0);
     assert_in_range(used_by(env) - before, 0, need.bytes + need.pages_bytes);
 }
 

@@ -134,7 +134,7 @@ static void large_payloads_come_back(void **state)
     fixture_write(s, &batch);
     reopen(&s, *state, &info);
     assert_int_equal(fixture_verify(s, &log), 0);
-    assert_int_equal(store_load(s, 3, 4, 1, out), 1); /* at least one, whatever its size */
+    assert_int_equal(store_load_entries(s, 3, 4, 1, out), 1); /* at least one, whatever its size */
     assert_int_equal(out[0].data->size, RAFT_PAYLOAD_MAX - 1);
     assert_memory_equal(out[0].data->data, log.entries[2].data->data, RAFT_PAYLOAD_MAX - 1);
     blob_unref(out[0].data);
@@ -220,7 +220,7 @@ static void loads_keep_their_limits(void **state)
                  {10, 64, 100, 1},        {10, 64, 199, 1},        {10, 64, 200, 2},
                  {10, 64, 1000, 10},      {38, 64, 1000, 3}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        uint32_t count = store_load(s, cases[i].first, cases[i].count_max, cases[i].bytes_max, out);
+        uint32_t count = store_load_entries(s, cases[i].first, cases[i].count_max, cases[i].bytes_max, out);
         assert_int_equal(count, cases[i].want);
         for (uint32_t k = 0; k < count; k++) {
             const struct raft_entry *want = &log.entries[cases[i].first - 1 + k];
@@ -246,7 +246,7 @@ static void load_in_child(void *arg)
     struct store_info info;
     struct raft_entry out[64];
 
-    (void)store_load(fixture_open(load->dir, &info), load->first, 64, UINT64_MAX, out);
+    (void)store_load_entries(fixture_open(load->dir, &info), load->first, 64, UINT64_MAX, out);
 }
 
 static void assert_load_dies(const char *dir, raft_index first, const char *word)

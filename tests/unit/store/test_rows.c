@@ -54,7 +54,7 @@ static void checkpoint(struct store *s, bool anew, const struct store_row *rows,
                        raft_index index)
 {
     const struct store_checkpoint f = {
-        .anew = anew,
+        .replaces_all = anew,
         .rows = rows,
         .rows_count = count,
         .applied = {.at = {.index = index, .term = 3}, .revision = 4, .digest = 5}};
@@ -137,7 +137,7 @@ static void long_keys_with_one_hash_stay_apart(void **state)
     assert_int_equal(store_env_open_database(env.mdb, STORE_NAME_ROWS, 0, &dbi), 0);
     assert_int_equal(mdb_txn_begin(env.mdb, NULL, 0, &txn), 0);
     collide(txn, dbi);
-    assert_int_equal(store_env_end(&txn, 0), 0);
+    assert_int_equal(store_env_end_txn(&txn, 0), 0);
     store_env_close(&env);
     for (uint32_t i = 0; i < 3; i++) {
         s = fixture_open(*state, &info);
@@ -173,7 +173,7 @@ static void the_running_checkpoint_is_finished_at_the_end(void **state)
     struct seen seen;
     const struct store_row rows[] = {row("a", "1")};
     const struct store_checkpoint f = {
-        .anew = true,
+        .replaces_all = true,
         .rows = rows,
         .rows_count = 1,
         .applied = {.at = {.index = 7, .term = 3}, .revision = 4, .digest = 5}};
@@ -224,7 +224,7 @@ static void a_checkpoint_that_does_not_fit_changes_nothing(void **state)
 static void stage(struct store *s, bool anew, const struct store_row *rows, uint32_t count)
 {
     store_state_submit(s, &(struct store_checkpoint){
-                              .is_staged = true, .anew = anew, .rows = rows, .rows_count = count});
+                              .is_staged = true, .replaces_all = anew, .rows = rows, .rows_count = count});
     wait_checkpoint(s);
 }
 
@@ -246,7 +246,7 @@ static size_t staged_count(const char *dir)
     MDB_dbi dbi;
     MDB_stat stat;
 
-    assert_int_equal(store_env_inspect(dir, STORE_ENV_STATE, &env), 0); /* checks all pages */
+    assert_int_equal(store_env_open_read_only(dir, STORE_ENV_STATE, &env), 0); /* checks all pages */
     assert_int_equal(store_env_open_database(env.mdb, STORE_NAME_STAGED, 0, &dbi), 0);
     assert_int_equal(mdb_txn_begin(env.mdb, NULL, MDB_RDONLY, &txn), 0);
     assert_int_equal(mdb_stat(txn, dbi, &stat), 0);
@@ -369,7 +369,7 @@ static void checkpoint_in_format_2(void *dir)
     struct store_env env;
 
     assert_int_equal(store_env_open(dir, STORE_ENV_STATE, FIXTURE_MAP_SIZE, &env), 0);
-    _exit(err_exit_daemon(store_rows_offline(&env, &f)));
+    _exit(err_exit_daemon(store_rows_write_offline(&env, &f)));
 }
 
 static void assert_format_is_not_raised(char *dir, fixture_edit_cb *damage)

@@ -73,7 +73,7 @@ static void checkpoint(uint32_t every, bool anew)
 {
     static uint8_t bytes[2 * VALUE_MAX];
     static struct store_row rows[ROWS];
-    struct store_checkpoint c = {.anew = anew, .rows = rows};
+    struct store_checkpoint c = {.replaces_all = anew, .rows = rows};
 
     for (size_t i = 0; i < sizeof bytes; i++) {
         bytes[i] = (uint8_t)prng_range(&t.prng, 0, 255);
@@ -177,7 +177,7 @@ static void a_scrub_counts_staged_rows_only_after_the_switch(void **state)
 {
     const struct store_row row = {"key00000", 8, "staged", 6, false};
     const struct store_checkpoint part = {
-        .is_staged = true, .anew = true, .rows = &row, .rows_count = 1};
+        .is_staged = true, .replaces_all = true, .rows = &row, .rows_count = 1};
     struct store_finding found;
 
     (void)state;
@@ -274,7 +274,7 @@ static void damage_entry(raft_index index)
 {
     struct raft_entry entry;
 
-    assert_int_equal(store_load(t.store, index, 1, 0, &entry), 1);
+    assert_int_equal(store_load_entries(t.store, index, 1, 0, &entry), 1);
     flip("log/data.mdb", find("log/data.mdb", entry.data->data, entry.data->size), 0);
     blob_unref(entry.data);
 }

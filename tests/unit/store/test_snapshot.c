@@ -25,7 +25,7 @@ static struct store_row rows[ROWS];
 static void checkpoint(struct store *s, raft_index index, uint32_t from, uint32_t count, bool anew)
 {
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
-    struct store_checkpoint f = {.anew = anew, .rows = rows + from, .rows_count = count};
+    struct store_checkpoint f = {.replaces_all = anew, .rows = rows + from, .rows_count = count};
     int code;
 
     f.applied.at = (struct raft_point){.index = index, .term = 2, .chain = 7, .membership_index = 1};

@@ -45,7 +45,7 @@ static void assert_entries(const struct fixture_story *story, const struct naive
     for (raft_index i = story->base.index + 1; i <= story->log.count; i++) {
         const struct raft_entry *want = &story->log.entries[i - 1];
 
-        if (store_tail_decides(tail, i)) {
+        if (store_tail_supersedes(tail, i)) {
             fixture_assert_entry(&story->log, i, store_tail_entry(tail, i));
             bytes += store_record_entry_size(want);
         } else {

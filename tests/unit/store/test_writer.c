@@ -105,7 +105,7 @@ static void both_threads_work_at_once(void **state)
         struct store_batch batch = fixture_batch(&log, round, first);
         store_submit(s, &batch);
         if (first > 1) {
-            uint32_t count = store_load(s, first > 5 ? first - 5 : 1, 8, UINT64_MAX, out);
+            uint32_t count = store_load_entries(s, first > 5 ? first - 5 : 1, 8, UINT64_MAX, out);
             assert_int_equal(out[0].chain, log.entries[out[0].index - 1].chain);
             while (count > 0) {
                 blob_unref(out[--count].data);

@@ -21,7 +21,7 @@ struct node_change_slot { /* one client's change, sent to the leader until it is
     bool has_killed;   /* a leader reported that a program did not stop in time */
     /* when to ask again; once the leader has answered DONE, when to answer at the latest */
     mono_ms retry_at;
-    raft_id ends; /* TRANSFER: the leader that was asked first; its leadership ends */
+    raft_id old_leader; /* TRANSFER: the leader that was asked first; its leadership ends */
     /* TRANSFER: once another node leads, wait for the old leader's answer until this time;
      * otherwise 0 */
     mono_ms over_at;

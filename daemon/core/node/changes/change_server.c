@@ -53,7 +53,7 @@ static bool may_be_early(const struct node *n, const struct node_task *t, int co
 }
 
 /* Returns true if the refusal `code` is probably transient, as when another change is pending. */
-static bool may_pass(const struct node *n, const struct node_task *t, int code)
+static bool is_transient(const struct node *n, const struct node_task *t, int code)
 {
     return may_be_early(n, t, code) || code == -RD_ETRANSFER ||
            (code == -RD_ECHANGE_PENDING && n->now < t->asked_at + PENDING_MS);
@@ -62,7 +62,7 @@ static bool may_pass(const struct node *n, const struct node_task *t, int code)
 /* Returns true if the membership is uncommitted. No refusal may rest on it, so the task waits. */
 static bool may_be_undone(const struct node *n)
 {
-    return view_of(n).change_pending;
+    return core_view(n).change_pending;
 }
 
 /* Returns true, and fills in `why`, if this learner has long lacked a link to a voter. */
@@ -96,9 +96,9 @@ static bool refused_by_core(struct node *n, struct node_task *t, const struct ra
     char why[PEER_WHY_SIZE];
     int code = n->fx.request_code;
 
-    if (may_pass(n, t, code)) {
+    if (is_transient(n, t, code)) {
         task_retry_soon(n, t);
-        return view_of(n).phase != TRANSFER_STOP || task_report_handover(n, t);
+        return core_view(n).phase != TRANSFER_STOP || task_report_handover(n, t);
     }
     if (code == -RD_ETOO_LARGE && t->change.replaces) {
         replacement_explain_limit(n, &t->change, why);
@@ -157,7 +157,7 @@ static bool propose(struct node *n, struct node_task *t, const struct raft_chang
     if (t->hands_over) {
         return true;
     }
-    if (handover_delays(n, c, t->asked_at + t->change.timeout_ms / 2)) {
+    if (handover_delays_change(n, c, t->asked_at + t->change.timeout_ms / 2)) {
         task_retry_soon(n, t);
         return true;
     }
@@ -189,7 +189,7 @@ static bool propose_kind(struct node *n, struct node_task *t, enum raft_change_k
 static bool done_when_committed(struct node *n, struct node_task *t, raft_index index,
                                 enum raft_role role)
 {
-    if (view_of(n).change_pending) {
+    if (core_view(n).change_pending) {
         return task_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
     }
     return task_done(n, t, index, role);
@@ -215,7 +215,7 @@ static bool add_dialled(struct node *n, struct node_task *t, const struct peer_h
                             .id = t->change.id,
                             .auto_promote = !t->change.learner,
                             .store = hello->store};
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (gone) { /* its link may still be up, because it is being informed */
         (void)snprintf(why, sizeof why, "it was removed at index %" PRIu64, gone->index);
@@ -248,9 +248,9 @@ static bool refuse_taken_address(struct node *n, struct node_task *t,
 static bool add_dial(struct node *n, struct node_task *t)
 {
     const struct node_peer *peer = known_find(n, t->change.id);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
-    if (view.change_pending && may_pass(n, t, -RD_ECHANGE_PENDING)) {
+    if (view.change_pending && is_transient(n, t, -RD_ECHANGE_PENDING)) {
         task_retry_soon(n, t);
         return true;
     }
@@ -271,7 +271,7 @@ static bool add_dial(struct node *n, struct node_task *t)
     /* The link to a removed member may still be up, while another node uses its address. */
     bool dead =
         peer && membership_tombstone(raft_membership(n->raft), peer->hello.id, &peer->hello.store);
-    if (peer && !dead && peer->up && strcmp(peer->linked, t->change.address) == 0) {
+    if (peer && !dead && peer->up && strcmp(peer->link_address, t->change.address) == 0) {
         return add_dialled(n, t, &peer->hello);
     }
     if (n->now >= t->dial_since + DIAL_MAX_MS) {
@@ -333,7 +333,7 @@ static bool add_catches_up(struct node *n, struct node_task *t, raft_id id)
 {
     char text[PEER_WHY_SIZE];
     struct raft_peer_view peer = {0};
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (view.change_pending) {
         return task_progress(n, t, PEER_CHANGE_COMMITTING, 0, 0);
@@ -531,7 +531,7 @@ static bool turn_transfer(struct node *n, struct node_task *t)
 {
     struct peer_change_reply reply;
     char why[PEER_WHY_SIZE];
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (t->state == NODE_TASK_BEGUN) {
         return true; /* change_server_handed_over() ends it */
@@ -633,7 +633,7 @@ static bool is_waiting_for_handover(const struct node_task *t)
 /* Returns true if another leader could make the task's result wrong. A step-down does not depend on
  * the membership, and most tasks only wait or are refused while a change is pending. Of two voters,
  * the other cannot be elected alone, so a dead one can still be removed by force. */
-static bool fears_a_rival(const struct node *n, const struct node_task *t,
+static bool needs_read_lease(const struct node *n, const struct node_task *t,
                           const struct raft_view *view)
 {
     if (t->change.kind == PEER_CHANGE_TRANSFER) {
@@ -650,7 +650,7 @@ static bool fears_a_rival(const struct node *n, const struct node_task *t,
 static bool leads_still(const struct node *n, const struct node_task *t,
                         const struct raft_view *view)
 {
-    uint32_t lease = fears_a_rival(n, t, view) ? raft_read_lease_remaining(n->raft, n->now)
+    uint32_t lease = needs_read_lease(n, t, view) ? raft_read_lease_remaining(n->raft, n->now)
                                                : raft_lease_remaining(n->raft, n->now);
 
     return lease > 0 || raft_quorum_age(n->raft, n->now) <= n->now - t->asked_at;
@@ -692,7 +692,7 @@ static void turn_task(struct node *n, struct node_task *t, const struct raft_vie
 }
 
 /* Drops a finished task if the table is full. Returns true if there is space for another. */
-static bool make_space(struct node *n)
+static bool free_task_slot(struct node *n)
 {
     for (uint32_t i = 0; i < n->tasks.count && n->tasks.count == TASKS_MAX; i++) {
         if (n->tasks.items[i].state == NODE_TASK_OVER) {
@@ -702,7 +702,7 @@ static bool make_space(struct node *n)
     return n->tasks.count < TASKS_MAX;
 }
 
-static void ask_again(struct node *n, struct node_task *t, mono_ms alive_until)
+static void on_repeated_ask(struct node *n, struct node_task *t, mono_ms alive_until)
 {
     if (t->state == NODE_TASK_OVER) {
         task_reply(n, t, &t->reply);
@@ -732,7 +732,7 @@ static int check_ask(struct node *n, raft_id from, const struct peer_change *cha
     if (!membership_find(raft_membership(n->raft), from)) {
         return -RD_ENOT_READY;
     }
-    return make_space(n) ? 0 : -RD_ENOT_READY;
+    return free_task_slot(n) ? 0 : -RD_ENOT_READY;
 }
 
 void change_server_on_ask(struct node *n, raft_id from, const struct peer_change *change)
@@ -742,10 +742,10 @@ void change_server_on_ask(struct node *n, raft_id from, const struct peer_change
     struct peer_change_reply reply = {.step = PEER_CHANGE_REFUSED};
 
     if (t) {
-        ask_again(n, t, alive_until);
+        on_repeated_ask(n, t, alive_until);
         return;
     }
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     struct node_task task = {.origin = from,
                              .change = *change,
                              .asked_at = n->now,
@@ -764,10 +764,10 @@ void change_server_on_ask(struct node *n, raft_id from, const struct peer_change
 
 void change_server_turn(struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (view.state == RAFT_LEADER) { /* also without a task, for automatic promotions */
-        raft_set_absent(n->raft, node_in_maintenance(n, &(struct permit){0}));
+        raft_set_in_maintenance(n->raft, node_in_maintenance(n, &(struct permit){0}));
     }
     /* from the end, because closing a task moves the last one */
     for (uint32_t i = n->tasks.count; i > 0; i--) {

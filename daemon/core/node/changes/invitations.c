@@ -7,9 +7,9 @@
 
 /* Accepts an empty node, or a node with our cluster id, which has accepted the invitation before in
  * an entry that this log lacks. A removed store is never accepted. */
-bool invitations_fit(const struct node *n, const struct peer_hello *hello)
+bool invitations_may_accept(const struct node *n, const struct peer_hello *hello)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (membership_tombstone(raft_membership(n->raft), hello->id, &hello->store)) {
         return false;
@@ -17,12 +17,12 @@ bool invitations_fit(const struct node *n, const struct peer_hello *hello)
     return uuid_is_set(&hello->cluster) ? uuid_equal(&hello->cluster, &view.cluster) : hello->empty;
 }
 
-bool node_hello_is_question(const struct peer_hello *hello)
+bool node_hello_is_join_query(const struct peer_hello *hello)
 {
     return membership_is_invitation(&hello->store);
 }
 
-static int say(struct peer_refusal *refusal, int code, raft_id id, const char *what)
+static int answer_with(struct peer_refusal *refusal, int code, raft_id id, const char *what)
 {
     (void)snprintf(refusal->why, PEER_WHY_SIZE, "the invitation of node %" PRIu32 " %s", id, what);
     return code;
@@ -34,17 +34,17 @@ int invitations_answer(const struct node *n, const struct peer_hello *hello,
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_member *member = membership_find(m, hello->id);
 
-    if (!node_hello_is_question(hello)) {
+    if (!node_hello_is_join_query(hello)) {
         return 0;
     }
     if (member) {
         return membership_is_invitation(&member->store)
-                   ? say(refusal, -RD_ENOT_READY, hello->id, "is open")
-                   : say(refusal, -RD_EALREADY_MEMBER, hello->id, "was taken up");
+                   ? answer_with(refusal, -RD_ENOT_READY, hello->id, "is open")
+                   : answer_with(refusal, -RD_EALREADY_MEMBER, hello->id, "was taken up");
     }
     return membership_tombstone(m, hello->id, NULL)
-               ? say(refusal, -RD_EREMOVED, hello->id, "was withdrawn, or the node was removed")
-               : say(refusal, -RD_ENOT_FOUND, hello->id, "is not known here");
+               ? answer_with(refusal, -RD_EREMOVED, hello->id, "was withdrawn, or the node was removed")
+               : answer_with(refusal, -RD_ENOT_FOUND, hello->id, "is not known here");
 }
 
 /* On the leader, binds an invitation to the node that answers at its address. If the core refuses
@@ -60,9 +60,9 @@ void invitations_turn(struct node *n)
             continue;
         }
         const struct peer_hello *hello = node_peer_hello(n, member->id);
-        if (invitations_fit(n, hello) && core_may_change(n)) {
+        if (invitations_may_accept(n, hello) && core_may_change(n)) {
             const struct raft_change c = {
-                .kind = RAFT_CHANGE_TAKE_UP, .id = member->id, .store = hello->store};
+                .kind = RAFT_CHANGE_ACCEPT_INVITE, .id = member->id, .store = hello->store};
             core_step(n, &(struct raft_event){.type = RAFT_EV_CHANGE, .change = &c});
             return; /* one change at a time */
         }

@@ -5,7 +5,7 @@
 #include "core/node/node.h"
 
 /* Returns true if the sender of this hello may accept an invitation. */
-bool invitations_fit(const struct node *n, const struct peer_hello *hello);
+bool invitations_may_accept(const struct node *n, const struct peer_hello *hello);
 /* If the hello asks about an invitation, returns the error code that encodes its state, and fills
  * in the text of `refusal`. Otherwise returns 0. */
 int invitations_answer(const struct node *n, const struct peer_hello *hello,

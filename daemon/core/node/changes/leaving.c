@@ -10,7 +10,7 @@ const struct uuid *node_member_store(const struct node *n, raft_id id)
 
 bool node_is_leaving(const struct node *n, raft_id id)
 {
-    return own_is_leaving(n->state, id, node_member_store(n, id));
+    return leaving_flag_is_set(n->state, id, node_member_store(n, id));
 }
 
 /* Returns the member that the change removes, or 0 if it removes none. */
@@ -26,7 +26,7 @@ static bool needs_drain(const struct node *n, const struct peer_change *c)
 
 bool leaving_has_lapsed(const struct node *n, const struct peer_change *c)
 {
-    return needs_drain(n, c) && own_leaving_since(n->state, leaver_of(c)) != c->drained_at;
+    return needs_drain(n, c) && leaving_flag_revision(n->state, leaver_of(c)) != c->drained_at;
 }
 
 /* Returns true unless the leader has confirmed that the drain lasts. Only its answer counts,
@@ -47,8 +47,8 @@ mono_ms leaving_deadline(const struct node *n, const struct drain_renewal *l)
  * `drained_at`. */
 void leaving_renew(struct node *n, const struct peer_change *c, struct drain_renewal *l)
 {
-    const uint64_t lease = own_leaving_lease(n->state, leaver_of(c));
-    const struct raft_view view = view_of(n);
+    const uint64_t lease = leaving_flag_lease(n->state, leaver_of(c));
+    const struct raft_view view = core_view(n);
     const bool is_due = l->term != view.term || leaving_deadline(n, l) == UINT64_MAX;
 
     if (!lease || !is_due || !self_reaches_leader(n, &view)) {
@@ -63,7 +63,7 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct drain_ren
     l->term = view.term;
     l->sent_at = n->now;
     ask->process = n->config.process;
-    ask->items[ask->count++] = (struct peer_lease){.seq = l->seq, .id = lease, .keep = true};
+    ask->items[ask->count++] = (struct peer_lease){.seq = l->seq, .id = lease, .renews = true};
     *output_send(n, view.leader) = (struct peer_msg){.type = PEER_LEASES, .leases = ask};
 }
 

@@ -74,7 +74,7 @@ static bool depends_on_a_site(const struct node *n, raft_id leaver, raft_id newc
 static bool lacks_application(const struct node *n, raft_id voter, raft_id learner)
 {
     const struct application_table *t = node_applications(n);
-    const uint32_t place = table_place_of(t, voter);
+    const uint32_t place = table_index_of(t, voter);
     const bool is_known = place < t->members_count && t->members[place].has_instance_list;
 
     TABLE_EACH (a, t) {
@@ -102,7 +102,7 @@ static uint32_t tolerated_with(const struct node_health *health, const struct me
             voters.ids[voters.count++] = m->id;
         }
     }
-    return mesh_tolerates(mesh, MESH_NOW, &voters, health->by);
+    return mesh_failures_tolerated(mesh, MESH_NOW, &voters, health->by);
 }
 
 static bool lacks_links(const struct node *n, const struct node_health *health, raft_id voter,
@@ -264,7 +264,7 @@ static bool is_asked_to_replace(const struct node *n, raft_id voter)
  * died. */
 void spares_applied(struct node *n, const struct raft_membership *m)
 {
-    if (view_of(n).state != RAFT_LEADER || m->index == 1) {
+    if (core_view(n).state != RAFT_LEADER || m->index == 1) {
         return;
     }
     struct raft_membership *before = mem_zalloc(sizeof *before);

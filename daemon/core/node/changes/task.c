@@ -85,7 +85,7 @@ bool task_report_handover(struct node *n, struct node_task *t)
     struct peer_change_reply reply = {.step = PEER_CHANGE_HANDING_OVER,
                                       .from = n->config.raft.id,
                                       .to = n->handover.current.target,
-                                      .stopping = view_of(n).phase == TRANSFER_STOP,
+                                      .stopping = core_view(n).phase == TRANSFER_STOP,
                                       .killed = n->handover.current.has_killed};
 
     if (t->reply.step != reply.step || (reply.stopping && !t->reply.stopping) ||

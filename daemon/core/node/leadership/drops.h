@@ -25,7 +25,7 @@ void drops_turn(struct node *n);
 /* Returns the recent times at which a member stopped answering, as ages from now. */
 struct peer_drops drops_of(const struct node *n, raft_id id);
 /* Stores the list of times at which a member stopped answering. Ignores an id that is no member. */
-void drops_take(struct node *n, raft_id id, const struct peer_drops *drops);
+void drops_store(struct node *n, raft_id id, const struct peer_drops *drops);
 /* On the leader, returns true if another member that answers has a link to member `id`. */
 bool drops_is_reached_by_another(const struct node *n, raft_id id);
 

@@ -11,13 +11,13 @@
 static mono_ms successor_timeout(const struct node *n)
 {
     mono_ms timeout = n->config.raft.election_timeout_ms;
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     return timeout + max_u64(view.takeover_ms, timeout);
 }
 
 /* Records that a handover to `target` is under way. The target may change during a handover. */
-static void follow(struct node *n, raft_term term, raft_id target)
+static void track_handover(struct node *n, raft_term term, raft_id target)
 {
     rd_assert(target != 0 && target != n->config.raft.id);
     if (n->handover.current.phase != NODE_HANDOVER_UNDER_WAY) {
@@ -30,11 +30,11 @@ static void follow(struct node *n, raft_term term, raft_id target)
 /* Asks the Raft core for a handover. Returns 0, or the code with which the core refused. */
 static int begin(struct node *n, const struct raft_transfer *request)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     core_step(n, &(struct raft_event){.type = RAFT_EV_TRANSFER, .transfer = *request});
     if (n->fx.request_code == 0) {
-        follow(n, view.term, n->fx.transfer_target);
+        track_handover(n, view.term, n->fx.transfer_target);
     }
     return n->fx.request_code;
 }
@@ -71,18 +71,18 @@ int handover_try(struct node *n, enum handover_reason reason, const struct raft_
     return code;
 }
 
-bool handover_delays(const struct node *n, const struct raft_change *c, mono_ms at_most_until)
+bool handover_delays_change(const struct node *n, const struct raft_change *c, mono_ms at_most_until)
 {
-    return c->kind == RAFT_CHANGE_REMOVE && c->id == view_of(n).claims_from &&
+    return c->kind == RAFT_CHANGE_REMOVE && c->id == core_view(n).claims_from &&
            n->now < at_most_until;
 }
 
-void handover_notice(struct node *n)
+void handover_track_core(struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (view.transfer) {
-        follow(n, view.term, view.transfer);
+        track_handover(n, view.term, view.transfer);
     }
 }
 
@@ -101,7 +101,7 @@ static void report_end(struct node *n, int code, raft_id to, raft_term term, con
 static void end(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     struct handover *h = &n->handover;
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     rd_assert(h->current.phase != NODE_HANDOVER_NONE);
     rd_assert(code || (h->current.phase == NODE_HANDOVER_GIVEN && term > h->current.term));
@@ -132,7 +132,7 @@ bool handover_take_end(struct node *n, struct handover_end *out)
 }
 
 /* Ends the handover, and gives the same result to the log and to the waiting requests. */
-static void over(struct node *n, int code, raft_id to, raft_term term, const char *why)
+static void end_and_report(struct node *n, int code, raft_id to, raft_term term, const char *why)
 {
     report_end(n, code, to, term, why);
     end(n, code, to, term, why);
@@ -151,7 +151,7 @@ void handover_ended(struct node *n, int code, const struct raft_reason *why)
         return;
     }
     names_reason_text(n, why, text, sizeof text);
-    over(n, code, 0, 0, text);
+    end_and_report(n, code, 0, 0, text);
 }
 
 /* Returns the leader of a later term once it has committed an entry in that term, or 0 if none is
@@ -170,7 +170,7 @@ void handover_on_next_handover(struct node *n, raft_id leader, raft_term term)
 {
     if (n->handover.current.phase == NODE_HANDOVER_GIVEN && leader && leader != n->config.raft.id &&
         term > n->handover.current.term) {
-        over(n, 0, leader, term, "");
+        end_and_report(n, 0, leader, term, "");
     }
 }
 
@@ -186,15 +186,15 @@ static void removed_meanwhile(struct node *n, raft_term term)
 
 /* Waits for the successor after the leadership was offered, and ends the handover when the result
  * is known or overdue. */
-static void turn_given(struct node *n)
+static void await_successor(struct node *n)
 {
     char why[PEER_WHY_SIZE];
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     raft_id leader = successor(n, &view);
     if (leader) {
         bool again = leader == n->config.raft.id;
-        over(n, again ? -RD_ETRANSFER_FAILED : 0, leader, view.term, "this node was elected again");
+        end_and_report(n, again ? -RD_ETRANSFER_FAILED : 0, leader, view.term, "this node was elected again");
     } else if (node_is_removed(n) && view.term > n->handover.current.term) {
         removed_meanwhile(n, view.term);
     } else if (n->now >= n->handover.current.given_until) {
@@ -202,7 +202,7 @@ static void turn_given(struct node *n)
             why, sizeof why,
             "%s was told to take over, but no leader has committed an entry within %" PRIu64 " ms",
             node_short_label(n, n->handover.current.target).text, successor_timeout(n));
-        over(n, -RD_ETRANSFER_FAILED, 0, 0, why);
+        end_and_report(n, -RD_ETRANSFER_FAILED, 0, 0, why);
     }
 }
 
@@ -213,7 +213,7 @@ static void turn_given(struct node *n)
 void node_retire(struct node *n, mono_ms deadline)
 {
     const uint32_t time_ms = handover_time_until(n, deadline);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     n->handover.retiring = true;
     n->handover.retire_deadline = deadline;
@@ -228,7 +228,7 @@ void node_retire(struct node *n, mono_ms deadline)
 
 bool node_waits_to_hand_over(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     return transfer_is_waiting(view.phase) ||
            (n->applications.grace_ms && view.state == RAFT_LEADER && view.phase < TRANSFER_HOLD &&
@@ -238,7 +238,7 @@ bool node_waits_to_hand_over(const struct node *n)
 /* Returns whether the programs under `exec` have to stop now, and how much time they have. */
 struct node_stop node_stop_of_holders(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     const bool is_shutdown = n->handover.retiring;
 
     return (struct node_stop){
@@ -265,7 +265,7 @@ static bool has_service_above(const struct application_table *t, enum applicatio
  * handover began, or is waiting on the target. */
 bool node_is_outranked(const struct node *n, const struct application *app, bool is_privileged)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     const bool counts = node_application_counts(n, app);
     const enum application_rank own = counts ? APPLICATION_OTHER : APPLICATION_TIMED;
 
@@ -279,7 +279,7 @@ bool node_is_outranked(const struct node *n, const struct application *app, bool
 /* Returns true if this node leads and the cluster has another voter. */
 static bool leads_voters(const struct node *n)
 {
-    return view_of(n).state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) > 1;
+    return core_view(n).state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) > 1;
 }
 
 bool handover_may_begin(const struct node *n)
@@ -294,9 +294,9 @@ bool handover_is_idle(const struct node *n)
 
 /* Reports why the process stops without a handover. Earlier refusals were not reported, because the
  * next attempt could have succeeded. */
-static void refusal_explain(struct node *n)
+static void report_refusal(struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (n->handover.refused && view.leader != 0 && view.leader != n->config.raft.id) {
         n->handover.refused = 0; /* another node leads */
@@ -313,7 +313,7 @@ void handover_retire_turn(struct node *n)
         return;
     }
     if (!leads_voters(n) || n->now >= n->handover.retire_deadline) {
-        refusal_explain(n);
+        report_refusal(n);
     } else if (n->now >= n->handover.retry_at) {
         n->handover.retry_at = n->now + n->config.raft.heartbeat_ms / 2 + 1;
         const struct raft_transfer request = {
@@ -330,7 +330,7 @@ static void record_program_stops(struct node *n, bool is_wait_over)
 {
     struct node_handover *h = &n->handover.current;
 
-    h->has_asked_programs |= view_of(n).phase == TRANSFER_STOP;
+    h->has_asked_programs |= core_view(n).phase == TRANSFER_STOP;
     h->has_killed |= is_wait_over && h->has_asked_programs && n->applications.grace_ms;
 }
 
@@ -342,12 +342,12 @@ void node_record_kill(struct node *n)
 void handover_turn(struct node *n)
 {
     if (n->handover.current.phase == NODE_HANDOVER_UNDER_WAY) {
-        handover_notice(n); /* the target may have declined */
-        bool begins = view_of(n).phase >= TRANSFER_HOLD && n->handover.current.held_since == 0;
+        handover_track_core(n); /* the target may have declined */
+        bool begins = core_view(n).phase >= TRANSFER_HOLD && n->handover.current.held_since == 0;
         record_program_stops(n, begins);
         n->handover.current.held_since = begins ? n->now : n->handover.current.held_since;
     } else if (n->handover.current.phase == NODE_HANDOVER_GIVEN) {
-        turn_given(n);
+        await_successor(n);
     }
 }
 

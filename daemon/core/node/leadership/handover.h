@@ -65,12 +65,12 @@ bool handover_may_begin(const struct node *n);
 /* Returns true if a membership change should wait, because it removes a former leader that may
  * still report the end of its claims. After its removal that member has no link, so the application
  * would have to wait until the claims expire. */
-bool handover_delays(const struct node *n, const struct raft_change *c, mono_ms at_most_until);
+bool handover_delays_change(const struct node *n, const struct raft_change *c, mono_ms at_most_until);
 /* Records that `leader`, which leads `term`, is itself handing over. `leader` is 0 if it is
  * unknown. */
 void handover_on_next_handover(struct node *n, raft_id leader, raft_term term);
 /* Starts tracking a handover that the Raft core may have begun by itself. */
-void handover_notice(struct node *n);
+void handover_track_core(struct node *n);
 /* Handles the end of the Raft core's part of a handover. `code` is 0, or the error that `why`
  * explains. */
 void handover_ended(struct node *n, int code, const struct raft_reason *why);

@@ -23,13 +23,13 @@ struct reported_host {
 struct hosts {
     struct reported_host reported[RAFT_MEMBERS_MAX];
     struct application_table table;
-    uint64_t taken;                  /* counts the changes of `reported` */
+    uint64_t change_count;                  /* counts the changes of `reported` */
     uint64_t sources[HOSTS_SOURCES]; /* the inputs from which the table was built */
 };
 
 /* Stores the host summary and the instance list that a member has reported. Takes its own reference
  * to `row`. */
-void hosts_take(struct node *n, raft_id id, struct peer_host host, struct blob *row);
+void hosts_store(struct node *n, raft_id id, struct peer_host host, struct blob *row);
 /* Drops the host summary and the instance list that a member has reported. */
 void hosts_forget(struct node *n, raft_id id);
 void hosts_free(struct node *n); /* Frees the stored instance lists of all members. */

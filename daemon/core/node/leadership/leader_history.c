@@ -89,7 +89,7 @@ void leader_history_put_reason(const struct leader_history_change *change, const
 /* ---- The ring ---- */
 
 /* Returns the index in the ring of the change with this number. */
-static uint32_t place(const struct leader_history *c, uint32_t number)
+static uint32_t ring_index(const struct leader_history *c, uint32_t number)
 {
     return (c->first + number) % LEADER_HISTORY_MAX;
 }
@@ -97,7 +97,7 @@ static uint32_t place(const struct leader_history *c, uint32_t number)
 const struct leader_history_change *leader_history_get(const struct leader_history *c,
                                                        uint32_t number)
 {
-    return &c->ring[place(c, number)];
+    return &c->ring[ring_index(c, number)];
 }
 
 /* Returns the last change. The history must not be empty. */
@@ -109,11 +109,11 @@ static const struct leader_history_change *newest(const struct leader_history *c
 /* Appends a change to the history. If the ring is full, the oldest change is dropped. */
 static void push(struct leader_history *c, struct leader_history_change change)
 {
-    c->ring[place(c, c->count)] = change;
+    c->ring[ring_index(c, c->count)] = change;
     if (c->count < LEADER_HISTORY_MAX) {
         c->count++;
     } else {
-        c->first = place(c, 1);
+        c->first = ring_index(c, 1);
     }
     if (change.leader) {
         c->leader = change.leader;
@@ -123,7 +123,7 @@ static void push(struct leader_history *c, struct leader_history_change change)
 }
 
 /* Returns a history entry that says that no leader is known from `at_ms` on. */
-static struct leader_history_change vacancy(const struct leader_history *c,
+static struct leader_history_change leaderless_change(const struct leader_history *c,
                                             enum leader_history_cause cause, raft_term term,
                                             uint64_t at_ms)
 {
@@ -147,7 +147,7 @@ static void push_since(struct leader_history *c, const struct leader_history_fac
     if (at_ms < newest(c)->at_ms && newest(c)->at_ms <= f->wall_ms) {
         at_ms = newest(c)->at_ms;
     }
-    push(c, vacancy(c, cause, newest(c)->term, at_ms));
+    push(c, leaderless_change(c, cause, newest(c)->term, at_ms));
     c->changed_at = f->now;
 }
 
@@ -156,7 +156,7 @@ static void push_once(struct leader_history *c, const struct leader_history_fact
                       enum leader_history_cause cause)
 {
     if (newest(c)->cause != cause) {
-        push(c, vacancy(c, cause, f->term, f->wall_ms));
+        push(c, leaderless_change(c, cause, f->term, f->wall_ms));
     }
 }
 
@@ -225,7 +225,7 @@ static void record_absence(struct leader_history *c, const struct leader_history
     if (c->seen_at == 0) {
         bool is_clean = c->count == 0 || newest(c)->cause == LEADER_HISTORY_STOPPED;
 
-        push(c, vacancy(c, is_clean ? LEADER_HISTORY_STARTED : LEADER_HISTORY_STARTED_UNCLEAN,
+        push(c, leaderless_change(c, is_clean ? LEADER_HISTORY_STARTED : LEADER_HISTORY_STARTED_UNCLEAN,
                         f->term, f->wall_ms));
         c->changed_at = f->now;
     } else if (was_paused(c, f)) {
@@ -237,7 +237,7 @@ static void record_absence(struct leader_history *c, const struct leader_history
 void leader_history_stop(struct leader_history *c, uint64_t wall_ms)
 {
     if (c->seen_at) {
-        push(c, vacancy(c, LEADER_HISTORY_STOPPED, newest(c)->term, wall_ms));
+        push(c, leaderless_change(c, LEADER_HISTORY_STOPPED, newest(c)->term, wall_ms));
     }
 }
 
@@ -313,7 +313,7 @@ static void record_leader(struct leader_history *c, const struct leader_history_
     } else if (may_leave(c, f->now) && !f->is_linked) {
         /* No message announces that a leader stops, so the other members infer it from the lost
          * link. */
-        c->ring[place(c, c->count - 1)].cause = LEADER_HISTORY_HANDED_AND_LEFT;
+        c->ring[ring_index(c, c->count - 1)].cause = LEADER_HISTORY_HANDED_AND_LEFT;
         c->edits++;
     }
     c->led_at = f->leader == f->self ? f->now : f->heard;
@@ -357,7 +357,7 @@ uint32_t leader_history_hash(const char *name)
 void leader_history_find_names(struct leader_history *c, const struct application_table *t)
 {
     for (uint32_t i = c->count - min_u32(c->count, UNNAMED_MAX); i < c->count; i++) {
-        struct leader_history_change *change = &c->ring[place(c, i)];
+        struct leader_history_change *change = &c->ring[ring_index(c, i)];
 
         for (uint32_t at = 0; change->subject && at < t->count; at++) {
             if (leader_history_hash(t->columns[at].key.name) == change->subject) {
@@ -374,7 +374,7 @@ void leader_history_find_names(struct leader_history *c, const struct applicatio
  * file may lack them ---- */
 
 /* Returns the checksum of the changes. It also covers the format and the cluster. */
-static uint32_t sum(const struct uuid *cluster, const void *data, size_t size)
+static uint32_t checksum(const struct uuid *cluster, const void *data, size_t size)
 {
     return crc32c(crc32c(FORMAT, cluster, sizeof *cluster), data, size);
 }
@@ -414,7 +414,7 @@ void leader_history_encode(const struct leader_history *c, const struct uuid *cl
         buf_put_u32(out, change->previous);
         buf_put_u8(out, (uint8_t)change->cause);
     }
-    buf_put_u32(out, sum(cluster, out->data + start, out->size - start));
+    buf_put_u32(out, checksum(cluster, out->data + start, out->size - start));
     for (uint32_t i = 0; i < c->count; i++) {
         buf_put_u8(out, (uint8_t)leader_history_get(c, i)->reason);
     }
@@ -436,7 +436,7 @@ static void decode_names(struct leader_history *c, struct cursor rest)
         if (rest.bad || stored != (uint32_t)hash64(FORMAT, summed, sizeof(uint32_t) + 2 + size)) {
             return;
         }
-        memcpy(c->ring[place(c, number)].application, name, size);
+        memcpy(c->ring[ring_index(c, number)].application, name, size);
     }
 }
 
@@ -451,7 +451,7 @@ static void decode_reasons(struct leader_history *c, const uint8_t *data, struct
         return;
     }
     for (uint32_t i = 0; i < c->count; i++) {
-        c->ring[place(c, i)].reason = reasons[i] < HANDOVER_REASONS ? reasons[i] : HANDOVER_REASON_NONE;
+        c->ring[ring_index(c, i)].reason = reasons[i] < HANDOVER_REASONS ? reasons[i] : HANDOVER_REASON_NONE;
     }
     decode_names(c, rest);
 }
@@ -464,7 +464,7 @@ bool leader_history_decode(struct leader_history *c, const struct uuid *cluster,
     struct cursor changes = cursor_over(cursor_bytes(&all, bytes), bytes);
     uint32_t stored = cursor_u32(&all);
 
-    if (all.bad || stored != sum(cluster, data, sizeof(uint16_t) + bytes)) {
+    if (all.bad || stored != checksum(cluster, data, sizeof(uint16_t) + bytes)) {
         return false;
     }
     while (changes.left > 0) {

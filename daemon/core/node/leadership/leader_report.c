@@ -22,17 +22,17 @@ void report_init(struct node *n)
 
 void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline)
 {
-    n->report.asks =
-        mem_grow(n->report.asks, n->report.count, &n->report.capacity, sizeof *n->report.asks);
-    n->report.asks[n->report.count++] =
+    n->report.waiters =
+        mem_grow(n->report.waiters, n->report.count, &n->report.capacity, sizeof *n->report.waiters);
+    n->report.waiters[n->report.count++] =
         (struct report_waiter){.token = token, .deadline = deadline};
 }
 
 bool report_cancel(struct node *n, uint64_t token)
 {
     for (uint32_t i = 0; i < n->report.count; i++) {
-        if (n->report.asks[i].token == token) {
-            n->report.asks[i] = n->report.asks[--n->report.count];
+        if (n->report.waiters[i].token == token) {
+            n->report.waiters[i] = n->report.waiters[--n->report.count];
             return true;
         }
     }
@@ -41,7 +41,7 @@ bool report_cancel(struct node *n, uint64_t token)
 
 void report_free(struct node *n)
 {
-    mem_free(n->report.asks);
+    mem_free(n->report.waiters);
 }
 
 /* ---- The leader's side ---- */
@@ -82,11 +82,11 @@ struct peer_progress *report_on_ask(struct node *n, raft_id from,
     if (!membership_find(m, from)) {
         return NULL;
     }
-    link_reports_take(n, from, &ask->links);
-    hosts_take(n, from, ask->host, ask->instance_list);
-    findings_take(n, from, &ask->problems, false);
+    link_reports_store(n, from, &ask->links);
+    hosts_store(n, from, ask->host, ask->instance_list);
+    findings_merge(n, from, &ask->problems, false);
     hosts_turn(n);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     if (view.state == RAFT_LEADER) {
         (void)link_reports_own(n, NULL); /* for the leader's own entry */
     }
@@ -126,7 +126,7 @@ static raft_id leader_now(const struct node *n, const struct raft_view *view)
 void report_on_answer(struct node *n, raft_id from, const struct peer_progress *p)
 {
     uint32_t kept = 0;
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (p->seq <= n->report.start || p->seq > n->report.round) {
         return; /* the answer is for an earlier process */
@@ -145,24 +145,24 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
         n->report.received = *p;
         n->report.received.problems = (struct peer_problems){0}; /* the message owns them */
         n->report.received_at = n->now;
-        findings_take(n, from, &p->problems, true);
+        findings_merge(n, from, &p->problems, true);
         for (uint32_t i = 0; i < p->members_count; i++) {
             n->report.received.members[i].instance_list = NULL; /* the message owns it */
             contact_record_report(n, p, i);
-            drops_take(n, p->members[i].id, &p->members[i].drops);
+            drops_store(n, p->members[i].id, &p->members[i].drops);
             if (p->members[i].id != n->config.raft.id) {
-                link_reports_take(n, p->members[i].id, &p->members[i].links);
-                hosts_take(n, p->members[i].id, p->members[i].host, p->members[i].instance_list);
+                link_reports_store(n, p->members[i].id, &p->members[i].links);
+                hosts_store(n, p->members[i].id, p->members[i].host, p->members[i].instance_list);
             }
         }
     }
     for (uint32_t i = 0; i < n->report.count; i++) {
-        const struct report_waiter *s = &n->report.asks[i];
+        const struct report_waiter *s = &n->report.waiters[i];
         bool answered = s->round && s->round <= p->seq && s->asked == from;
         if (answered) {
             answer(n, s->token, leads ? 0 : -RD_ENO_LEADER);
         } else {
-            n->report.asks[kept++] = *s;
+            n->report.waiters[kept++] = *s;
         }
     }
     n->report.count = kept;
@@ -172,7 +172,7 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
 static void answer_all(struct node *n, int code)
 {
     for (uint32_t i = 0; i < n->report.count; i++) {
-        answer(n, n->report.asks[i].token, code);
+        answer(n, n->report.waiters[i].token, code);
     }
     n->report.count = 0;
 }
@@ -183,11 +183,11 @@ static void expire(struct node *n)
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < n->report.count; i++) {
-        if (n->now >= n->report.asks[i].deadline) {
-            answer(n, n->report.asks[i].token, -RD_ETIMEOUT);
+        if (n->now >= n->report.waiters[i].deadline) {
+            answer(n, n->report.waiters[i].token, -RD_ETIMEOUT);
             n->report.received_from = 0;
         } else {
-            n->report.asks[kept++] = n->report.asks[i];
+            n->report.waiters[kept++] = n->report.waiters[i];
         }
     }
     n->report.count = kept;
@@ -210,7 +210,7 @@ static void ask(struct node *n, raft_id leader, raft_term term)
 
     n->report.round += wanted;
     for (uint32_t i = 0; i < n->report.count; i++) {
-        struct report_waiter *s = &n->report.asks[i];
+        struct report_waiter *s = &n->report.waiters[i];
         if (s->asked == leader && n->now < s->retry_at) {
             continue;
         }
@@ -237,13 +237,13 @@ static void ask(struct node *n, raft_id leader, raft_term term)
 
 void report_turn(struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
-    if (applications_take_news(n)) {
-        report_has_news(n);
+    if (applications_take_changes(n)) {
+        report_refresh_now(n);
     }
     if (findings_take_news(n)) {
-        report_has_news(n);
+        report_refresh_now(n);
     }
     raft_id leader = leader_now(n, &view);
     if (leader == 0 || leader == n->config.raft.id) {
@@ -257,19 +257,19 @@ void report_turn(struct node *n)
     }
 }
 
-void report_has_news(struct node *n)
+void report_refresh_now(struct node *n)
 {
     n->report.refresh_at = n->now;
 }
 
-void report_lost(struct node *n, raft_id peer)
+void report_on_link_lost(struct node *n, raft_id peer)
 {
     if (n->report.refreshed_by == peer) {
         n->report.refresh_at = n->now;
     }
     for (uint32_t i = 0; i < n->report.count; i++) {
-        if (n->report.asks[i].asked == peer) {
-            n->report.asks[i].retry_at = n->now;
+        if (n->report.waiters[i].asked == peer) {
+            n->report.waiters[i].retry_at = n->now;
         }
     }
 }
@@ -278,7 +278,7 @@ void report_lost(struct node *n, raft_id peer)
  * a leader. */
 static mono_ms refresh_deadline(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     raft_id leader = leader_now(n, &view);
     const struct node_peer *peer = leader == n->config.raft.id ? NULL : known_find(n, leader);
@@ -291,7 +291,7 @@ mono_ms report_deadline(const struct node *n)
     mono_ms deadline = refresh_deadline(n);
 
     for (uint32_t i = 0; i < n->report.count; i++) {
-        const struct report_waiter *s = &n->report.asks[i];
+        const struct report_waiter *s = &n->report.waiters[i];
         deadline = mono_earlier(s->deadline, deadline);
         peer = s->asked ? known_find(n, s->asked) : NULL;
         if (peer && peer->up && s->retry_at < deadline) {
@@ -306,7 +306,7 @@ mono_ms report_deadline(const struct node *n)
 const struct peer_progress *report_from_leader(const struct node *n, mono_ms now)
 {
     mono_ms age_max = REPORT_MAX_AGE_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     bool good = n->report.received_from && n->report.received.term == view.term &&
                 now < n->report.received_at + age_max && view.state != RAFT_LEADER &&
@@ -318,7 +318,7 @@ const struct peer_progress *report_from_leader(const struct node *n, mono_ms now
  * report on the member. */
 bool node_member_progress(const struct node *n, raft_id id, struct raft_peer_view *out)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (view.state == RAFT_LEADER) {
         if (id == n->config.raft.id) {
@@ -353,7 +353,7 @@ enum application_state node_application_state(const struct node *n)
 
 raft_index node_progress_last(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (view.state == RAFT_LEADER) {
         return view.last;

@@ -18,7 +18,7 @@ struct report_waiter { /* a client that waits for a fresh report */
 };
 
 struct leader_report {
-    struct report_waiter *asks;
+    struct report_waiter *waiters;
     uint32_t count, capacity;
     uint64_t start;            /* random; the requests of this process have a higher seq */
     uint64_t round;            /* seq of the last request */
@@ -46,8 +46,8 @@ void report_on_answer(struct node *n, raft_id from, const struct peer_progress *
 void report_turn(struct node *n);
 /* Makes the next request to the leader due now, so that the leader learns of local changes at
  * once. */
-void report_has_news(struct node *n);
-void report_lost(struct node *n,
+void report_refresh_now(struct node *n);
+void report_on_link_lost(struct node *n,
                  /* Handles the loss of the link to `peer`: requests for a report that were sent on
                   * it are repeated. */
                  raft_id peer);

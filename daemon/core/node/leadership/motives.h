@@ -17,14 +17,14 @@ struct auto_handover {
     mono_ms space_retry_at;          /* earliest time of the next handover for disk space */
     struct handover_backoff application; /* back-off after a failed handover */
     mono_ms moves_until;    /* rate limit: the moves for applications are paid for until then */
-    raft_term drawn_in;     /* the term for which the placement chose this node as leader */
-    raft_term preferred_in; /* the same term, if it was chosen for its priority */
+    raft_term placed_in_term;     /* the term for which the placement chose this node as leader */
+    raft_term preferred_in_term; /* the same term, if it was chosen for its priority */
     mono_ms committed_at;   /* when this leader committed its first entry */
     struct {
         uint32_t moves; /* consecutive moves without a loss on the leader */
         raft_term term; /* the term of this node's leadership that `moves` leads up to */
     } backoff;
-    raft_term undrained_in; /* the last term that this node led while it was not drained */
+    raft_term undrained_in_term; /* the last term that this node led while it was not drained */
     struct {
         raft_id id;     /* handed over to this node on request or to stop; 0 if none */
         raft_term term; /* the term in which this node took over */

@@ -18,8 +18,8 @@ struct placement_facts {
     /* About the leader: */
     mono_ms led_ms;
     uint32_t moves;   /* consecutive moves without a loss on the leader, for the back-off */
-    bool was_drawn;   /* the placement rules gave it the leadership */
-    bool is_passing;  /* it has priority 0, and has given out no claim yet */
+    bool was_placed;   /* the placement rules gave it the leadership */
+    bool withholds_claims;  /* it has priority 0, and has given out no claim yet */
     mono_ms retry_ms; /* time until it may retry after a failed handover */
     mono_ms pace_ms;  /* time until it may move for an unprivileged application */
     /* About the voter: */
@@ -45,7 +45,7 @@ struct placement placement_evaluate(const struct application_table *t, uint32_t 
 const struct table_column *placement_lacking(const struct application_table *t, uint32_t member,
                                              bool with_strays);
 /* Returns true if the leader has recently had an application. Its successor then needs one, too. */
-bool placement_had_one(const struct application_table *t);
+bool placement_leader_had_application(const struct application_table *t);
 /* Returns the facts by which a member is ranked as the successor in any handover. */
 struct successor_host placement_offer(const struct application_table *t, uint32_t member);
 

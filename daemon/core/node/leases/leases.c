@@ -52,7 +52,7 @@ static mono_ms expiry_from(const struct state_lease *lease, mono_ms start)
 static mono_ms inherited_expiry(const struct node *n, const struct state_lease *lease)
 {
     mono_ms grace = GRACE_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
-    mono_ms idle = stopwatch_shows(n, lease, n->leases.watched);
+    mono_ms idle = stopwatch_idle_ms(n, lease, n->leases.stopwatch_at_start);
     mono_ms used = min_u64(idle > grace ? idle - grace : 0, lease->ttl_s * 1000);
 
     return expiry_from(lease, n->leases.since) - (lease->ended ? 0 : used);
@@ -90,33 +90,33 @@ void leases_free(struct node *n)
 static bool follow_term(struct node *n)
 {
     struct leases *l = &n->leases;
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     raft_term term = view.state == RAFT_LEADER ? view.term : 0;
     if (term != l->term) {
         leases_free(n);
         *l = (struct leases){.term = term, .round = l->round | ROUNDS};
     }
-    if (term && !l->counts && state_term(n->state) == term) {
-        l->counts = true;
+    if (term && !l->is_timing && state_term(n->state) == term) {
+        l->is_timing = true;
         l->since = lease_clock(n);
-        l->watched = n->stopwatches.clock;
+        l->stopwatch_at_start = n->stopwatches.clock;
         l->read_at = l->since;
         l->read_to = state_index(n->state);
-        l->unseen = state_leases(n->state) > 0;
-        l->unread = stopwatches_first_unread(n);
+        l->first_untimed_id = state_leases(n->state) > 0;
+        l->next_reading_id = stopwatches_first_unread(n);
     }
     return term != 0;
 }
 
-static void adopt_some(struct node *n)
+static void adopt_inherited_leases(struct node *n)
 {
     struct leases *l = &n->leases;
 
-    for (uint32_t i = 0; l->unseen && i < ADOPT_MAX; i++) {
-        const struct state_lease *lease = state_lease_from(n->state, l->unseen);
+    for (uint32_t i = 0; l->first_untimed_id && i < ADOPT_MAX; i++) {
+        const struct state_lease *lease = state_lease_from(n->state, l->first_untimed_id);
 
-        l->unseen = lease ? lease->id + 1 : 0;
+        l->first_untimed_id = lease ? lease->id + 1 : 0;
         if (lease) {
             timers_set(&l->timers, lease->id, expiry_of(n, lease));
         }
@@ -129,7 +129,7 @@ void leases_applied(struct node *n)
     uint64_t id;
 
     for (uint32_t i = 0; (id = state_changed_lease(n->state, i)) != 0; i++) {
-        if (!follow_term(n) || !l->counts) {
+        if (!follow_term(n) || !l->is_timing) {
             return;
         }
         const struct state_lease *lease = state_lease(n->state, id);
@@ -233,10 +233,10 @@ void leases_on_index(struct node *n, const struct raft_read *read)
 static bool needs_entry(const struct node *n, const struct peer_lease *item)
 {
     const struct state_lease *lease =
-        item->keep || item->binds ? state_lease(n->state, item->id) : NULL;
+        item->renews || item->binds_later_leaders ? state_lease(n->state, item->id) : NULL;
 
     return lease && stopwatch_of(n, lease) && !lease->ended && expiry_of(n, lease) != REVOKING &&
-           !own_is_evicted(n->state, item->id);
+           !lease_is_evicted(n->state, item->id);
 }
 
 static void put_renewals(const struct node *n, struct buf *out)
@@ -276,7 +276,7 @@ static void log_renewals(struct node *n)
     struct leases *l = &n->leases;
     struct buf *payload = &n->scratch;
 
-    if (!l->counts || l->asks_count == 0 || state_index(n->state) < l->logged) {
+    if (!l->is_timing || l->asks_count == 0 || state_index(n->state) < l->logged) {
         return;
     }
     payload->size = 0;
@@ -311,15 +311,15 @@ static void log_readings(struct node *n)
     struct leases *l = &n->leases;
     struct buf *payload = &n->scratch;
 
-    if (!l->counts || l->logged > state_index(n->state) || !readings_are_due(n)) {
+    if (!l->is_timing || l->logged > state_index(n->state) || !readings_are_due(n)) {
         return;
     }
     payload->size = 0;
-    l->unread = stopwatches_put_readings(n, l->unread, payload);
+    l->next_reading_id = stopwatches_put_readings(n, l->next_reading_id, payload);
     if (payload->size > 0 && proposals_have_space(n, payload->size)) {
         propose_noop(n, payload);
     }
-    if (l->unread == 0) {
+    if (l->next_reading_id == 0) {
         l->read_at = lease_clock(n);
         l->read_to = max_u64(l->logged, state_index(n->state));
     }
@@ -335,7 +335,7 @@ void leases_turn(struct node *n)
     if (l->asks_count > 0 && l->asks[l->asks_count - 1].round > l->round) {
         core_step(n, &(struct raft_event){.type = RAFT_EV_READ, .read = {.token = ++l->round}});
     }
-    adopt_some(n);
+    adopt_inherited_leases(n);
     revoke_expired(n);
     log_renewals(n);
     log_readings(n);
@@ -347,10 +347,10 @@ static void answer_item(struct node *n, struct peer_lease *item)
     mono_ms now = lease_clock(n);
 
     *item = (struct peer_lease){
-        .seq = item->seq, .id = item->id, .keep = item->keep, .binds = item->binds};
-    item->is_outdated = own_is_outdated(n->state, item->id);
-    item->is_evicted = own_is_evicted(n->state, item->id);
-    if (!lease || lease->ended || (item->keep && item->is_evicted)) {
+        .seq = item->seq, .id = item->id, .renews = item->renews, .binds_later_leaders = item->binds_later_leaders};
+    item->is_outdated = lease_predates_loss(n->state, item->id);
+    item->is_evicted = lease_is_evicted(n->state, item->id);
+    if (!lease || lease->ended || (item->renews && item->is_evicted)) {
         return;
     }
     item->ttl_s = lease->ttl_s;
@@ -358,7 +358,7 @@ static void answer_item(struct node *n, struct peer_lease *item)
     if (item->is_ending) {
         return;
     }
-    if (item->keep) {
+    if (item->renews) {
         timers_set(&n->leases.timers, lease->id, expiry_from(lease, now));
     }
     item->remaining_ms = mono_left(now, expiry_of(n, lease));
@@ -409,13 +409,13 @@ static struct peer_leases *take_unlogged(const struct node *n, struct peer_lease
 
 /* Answers a member's request, and takes over its items. Returns the items that are renewed here but
  * must wait for a log entry, or NULL. */
-static struct peer_leases *answer(struct node *n, const struct lease_ask *ask)
+static struct peer_leases *answer_ask(struct node *n, const struct lease_ask *ask)
 {
     bool renews = false;
 
     for (uint32_t k = 0; k < ask->items->count; k++) {
         answer_item(n, &ask->items->items[k]);
-        renews |= ask->items->items[k].keep;
+        renews |= ask->items->items[k].renews;
     }
     struct peer_leases *unlogged = take_unlogged(n, ask->items);
     if (ask->items->count == 0) {
@@ -447,9 +447,9 @@ void leases_serve(struct node *n)
             l->asks[kept++] = ask;
             continue;
         }
-        ask.items = answer(n, &ask);
+        ask.items = answer_ask(n, &ask);
         if (ask.items && kept < ASKS_MAX / 2) {
-            l->has_to_log = l->logged <= applied && view_of(n).phase < TRANSFER_HOLD;
+            l->has_to_log = l->logged <= applied && core_view(n).phase < TRANSFER_HOLD;
             ask.index = max_u64(l->logged, applied);
             l->asks[kept++] = ask;
         } else {
@@ -465,11 +465,11 @@ mono_ms leases_deadline(const struct node *n)
 {
     const struct leases *l = &n->leases;
 
-    if (!l->counts || state_leases(n->state) == 0) {
+    if (!l->is_timing || state_leases(n->state) == 0) {
         return UINT64_MAX;
     }
-    bool reads_on = l->unread && l->logged <= state_index(n->state) && readings_are_due(n);
-    bool has_work = l->unseen || l->has_to_log || reads_on;
+    bool reads_on = l->next_reading_id && l->logged <= state_index(n->state) && readings_are_due(n);
+    bool has_work = l->first_untimed_id || l->has_to_log || reads_on;
     mono_ms latest = lease_clock(n) + (has_work ? 0 : n->config.raft.heartbeat_ms);
     return mono_earlier(revocation_due(l), latest) + l->paused_ms;
 }

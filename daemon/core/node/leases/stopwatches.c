@@ -18,7 +18,7 @@ void stopwatches_begin(struct node *n, mono_ms gap)
     if (gap == 0 || gap > timeout) {
         return;
     }
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     bool is_heard = view.state == RAFT_LEADER || n->now + gap < view.leader_contact + timeout;
     if (view.leader && is_heard && state_term(n->state) == view.term) {
         n->stopwatches.clock += gap;
@@ -64,7 +64,7 @@ static mono_ms reading_of(const struct node *n, const struct state_lease *lease)
 
 /* Returns the larger of the measured idle time and the logged one. Both count up to the same
  * moment, so their sum would count time twice. */
-mono_ms stopwatch_shows(const struct node *n, const struct state_lease *lease, mono_ms clock)
+mono_ms stopwatch_idle_ms(const struct node *n, const struct state_lease *lease, mono_ms clock)
 {
     const struct stopwatch_start *start = stopwatch_of(n, lease);
 
@@ -137,7 +137,7 @@ static void start_all(struct node *n, raft_index index)
     w->starts[w->count++] = (struct stopwatch_start){index, w->clock};
 }
 
-static void take_words(struct node *n, raft_index index, struct cursor ids)
+static void apply_renewal_payload(struct node *n, raft_index index, struct cursor ids)
 {
     while (ids.left >= sizeof(uint64_t)) {
         uint64_t id = cursor_u64(&ids);
@@ -165,7 +165,7 @@ void stopwatches_on_noop(struct node *n, const struct raft_entry *e)
     if (kind == STOPWATCH_START) {
         start_all(n, e->index);
     } else if (kind == STOPWATCH_RENEWED) {
-        take_words(n, e->index, cursor_over(e->data->data + 1, e->data->size - 1));
+        apply_renewal_payload(n, e->index, cursor_over(e->data->data + 1, e->data->size - 1));
     } else {
         stopwatches_clear(n);
     }
@@ -201,7 +201,7 @@ void stopwatches_resume(struct node *n)
     for (uint32_t i = 0; i < found.restored_count; i++) {
         const struct raft_entry *e = &found.restored[i];
 
-        if (e->index > n->found.base && e->index <= state_index(n->state)) {
+        if (e->index > n->view_at_start.base && e->index <= state_index(n->state)) {
             stopwatches_on_noop(n, e);
         }
     }
@@ -217,13 +217,13 @@ void stopwatches_applied(struct node *n)
     for (uint32_t i = 0; (id = state_changed_lease(n->state, i)) != 0; i++) {
         timers_remove(&n->stopwatches.renewed, id);
         timers_remove(&n->stopwatches.read, id);
-        stopwatches_hear(n, id);
+        stopwatches_record_renewal(n, id);
     }
 }
 
 /* Records the time of a grant or renewal. This needs an [api] port, because the leader copies its
  * replies only to members that have one. */
-void stopwatches_hear(struct node *n, uint64_t id)
+void stopwatches_record_renewal(struct node *n, uint64_t id)
 {
     if (n->config.api_url[0] && state_lease(n->state, id)) {
         timers_set(&n->stopwatches.heard, id, n->stopwatches.clock);
@@ -254,5 +254,5 @@ mono_ms node_lease_idle_ms(const struct node *n, const struct state_lease *lease
     const struct timer *heard = timers_find(&n->stopwatches.heard, lease->id);
     const mono_ms clock = n->stopwatches.clock;
 
-    return max_u64(heard ? clock - heard->at : 0, stopwatch_shows(n, lease, clock));
+    return max_u64(heard ? clock - heard->at : 0, stopwatch_idle_ms(n, lease, clock));
 }

@@ -60,14 +60,14 @@ void stopwatches_on_noop(struct node *n, const struct raft_entry *e);
 /* Clears the stopwatches of the leases that the last applied command has changed. */
 void stopwatches_applied(struct node *n);
 /* Records a grant or a renewal for node_lease_idle_ms(), if this node hears of all renewals. */
-void stopwatches_hear(struct node *n, uint64_t id);
+void stopwatches_record_renewal(struct node *n, uint64_t id);
 void stopwatches_clear(struct node *n);
 /* Returns the start of the lease's stopwatch, or NULL if it is not running. The result is valid
  * until the next entry is applied. */
 const struct stopwatch_start *stopwatch_of(const struct node *n, const struct state_lease *lease);
 /* Returns the idle time that the lease's stopwatch shows when the stopwatches' clock is at
  * `clock`. */
-mono_ms stopwatch_shows(const struct node *n, const struct state_lease *lease, mono_ms clock);
+mono_ms stopwatch_idle_ms(const struct node *n, const struct state_lease *lease, mono_ms clock);
 /* Returns the lease id at which a new leader continues the readings of the last leader, or 0 to
  * begin with the first. */
 uint64_t stopwatches_first_unread(const struct node *n);

@@ -58,10 +58,10 @@ static struct state_op member_put(const struct lock_queue_entry *c, struct membe
                                         .key = cursor_over(c->own.bytes, c->own.size),
                                         .yields = c->yields,
                                         .is_unfit = c->is_unfit,
-                                        .is_aware = c->is_aware,
+                                        .is_drainable = c->is_aware,
                                         .is_pausable = c->is_pausable};
 
-    return own_member_put(c->lease, &says, memory);
+    return candidate_member_put(c->lease, &says, memory);
 }
 
 struct blob *lock_queue_enter(const struct lock_queue_entry *c, const void *value, size_t value_size,
@@ -88,8 +88,8 @@ struct blob *lock_queue_enter(const struct lock_queue_entry *c, const void *valu
     if (c->member) {
         txn.ops[txn.ops_count++] = member_put(c, &flag);
     }
-    for (uint32_t i = 0; c->more && i < c->more->ops_count; i++) {
-        txn.ops[txn.ops_count++] = c->more->ops[i];
+    for (uint32_t i = 0; c->extra_ops && i < c->extra_ops->ops_count; i++) {
+        txn.ops[txn.ops_count++] = c->extra_ops->ops[i];
     }
     struct blob *whole = state_txn_blob(&txn);
     blob_unref(first);
@@ -105,8 +105,8 @@ struct blob *lock_queue_update_flag(const struct lock_queue_entry *c, const stru
 
     if (!c->member ||
         (known.member == c->member && known.yields == c->yields && known.is_unfit == c->is_unfit &&
-         known.is_aware == c->is_aware && known.is_pausable == c->is_pausable &&
-         own_is_named_by(&known, c->own.bytes, c->own.size))) {
+         known.is_drainable == c->is_aware && known.is_pausable == c->is_pausable &&
+         candidate_flags_set_by(&known, c->own.bytes, c->own.size))) {
         return NULL;
     }
     state_txn_init(&txn);
@@ -228,7 +228,7 @@ static bool is_in_queue(const struct lock_queue_key *key, const struct state *st
  * the holder. Returns 0 or an error of lock_queue_holder(). */
 static int find_ahead(const struct lock_queue_entry *c, const struct state *state, struct state_kv *out)
 {
-    return state_ahead(state, c->own.bytes, c->own.size, out) ? 0
+    return state_candidate_before(state, c->own.bytes, c->own.size, out) ? 0
                                                               : lock_queue_holder(c, state, 0, out);
 }
 

@@ -32,7 +32,7 @@ struct lock_queue_entry {
     bool yields, is_unfit; /* these five fields go into the flag of the lease (core/state/own.h) */
     bool is_aware, is_pausable;
     uint32_t member;              /* 0 if the lease gets no flag */
-    const struct state_txn *more; /* extra operations for lock_queue_enter(); may be NULL */
+    const struct state_txn *extra_ops; /* extra operations for lock_queue_enter(); may be NULL */
     struct lock_queue_key own;
     struct lock_queue_key
         ahead; /* a key ahead in the queue at the last check; size 0 if it is too long */

@@ -11,7 +11,7 @@ struct blob *eviction_txn(const struct state_kv *holder)
 
     state_txn_init(&txn);
     lock_queue_require(holder, &txn);
-    txn.ops[txn.ops_count++] = candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, holder->lease, &key);
+    txn.ops[txn.ops_count++] = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, holder->lease, &key);
     return state_txn_blob(&txn);
 }
 
@@ -26,12 +26,12 @@ static bool detect_candidate(void *is_candidate, const struct state_kv *kv)
 static void evict_if_candidate(struct state *state, uint64_t lease, struct state_rows *rows)
 {
     struct internal_key key;
-    const struct state_op put = candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, lease, &key);
+    const struct state_op put = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, lease, &key);
     bool is_candidate = false;
 
     state_each_leased(state, lease, detect_candidate, &is_candidate);
     if (is_candidate) {
-        state_amend(state, &put, rows);
+        state_write_without_entry(state, &put, rows);
     }
 }
 

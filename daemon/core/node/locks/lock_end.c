@@ -4,13 +4,13 @@
 
 #include "core/state/own.h"
 
-static const char absent_key[] = OWN_PREFIX "end";
+static const char absent_key[] = INTERNAL_PREFIX "end";
 enum { ABSENT_KEY_SIZE = sizeof absent_key - 1 };
 
 static_assert(ABSENT_KEY_SIZE + INSTANCE_ENCODED_MAX <= STATE_SHORT_KEY_MAX,
               "a long key would raise the level of the cluster");
 
-enum lock_end lock_end_given(uint64_t number)
+enum lock_end lock_end_from_client(uint64_t number)
 {
     const bool is_known = number < LOCK_END_EXPIRED || number == LOCK_END_ADDRESS_TAKEN ||
                           number == LOCK_END_ATTACH_TIMEOUT || number == LOCK_END_KILLED;
@@ -53,7 +53,7 @@ static bool find_compare(const struct state_command *command, struct state_compa
         return false;
     }
     *out = txn.compares[0];
-    return own_is_key(out->key, out->key_size) && out->relation == STATE_NOT_EQUAL;
+    return is_internal_key(out->key, out->key_size) && out->relation == STATE_NOT_EQUAL;
 }
 
 /* Returns why a holder left, according to a log entry. An entry without a request id is an expiry,
@@ -65,7 +65,7 @@ enum lock_end lock_end_of(const struct state_command *command)
     if (command->request.node == 0) {
         return LOCK_END_EXPIRED;
     }
-    return find_compare(command, &says) ? lock_end_given(says.number) : LOCK_END_RELEASED;
+    return find_compare(command, &says) ? lock_end_from_client(says.number) : LOCK_END_RELEASED;
 }
 
 struct instance_facts lock_end_facts(const struct state_command *command)

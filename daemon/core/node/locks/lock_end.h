@@ -25,7 +25,7 @@ enum lock_end {
 
 /* Converts a reason number from a client to the enum. A number that a client may not give becomes
  * LOCK_END_RELEASED. */
-enum lock_end lock_end_given(uint64_t number);
+enum lock_end lock_end_from_client(uint64_t number);
 
 /* Returns a transaction that revokes a holder's lease and carries the reason. The caller gets one
  * reference. */

@@ -103,7 +103,7 @@ static void drop_if_unused(struct lock_history *h, struct lock_record *r)
 
 /* ---- Which records have a log ---- */
 
-static void list(struct lock_history *h, struct lock_record *r)
+static void add_to_logged(struct lock_history *h, struct lock_record *r)
 {
     uint32_t at = h->count++;
 
@@ -124,7 +124,7 @@ static void drop_log(struct lock_history *h, struct lock_record *r)
 
 /* Returns the threshold of lock_analysis_recency() above which a log is kept regardless of its score.
  * At most LOCK_HISTORY_LATEST logs are above it, including a new log with `new_claim`. */
-static uint64_t highest_void_claim(const struct lock_history *h, uint64_t new_claim)
+static uint64_t recency_threshold(const struct lock_history *h, uint64_t new_claim)
 {
     uint64_t best[LOCK_HISTORY_LATEST + 1] = {new_claim}; /* the greatest first */
 
@@ -148,22 +148,22 @@ static bool make_room(struct lock_history *h, const struct lock_record *r, uint6
     if (h->count < LOCK_HISTORY_NAMES) {
         return true;
     }
-    if (!claim && now_ms < h->floor_until_ms && score <= h->floor) {
+    if (!claim && now_ms < h->min_score_until_ms && score <= h->min_score) {
         return false;
     }
-    uint64_t void_claim = highest_void_claim(h, claim);
+    uint64_t void_claim = recency_threshold(h, claim);
 
-    h->floor = UINT64_MAX;
-    h->floor_until_ms = now_ms + FLOOR_MS;
+    h->min_score = UINT64_MAX;
+    h->min_score_until_ms = now_ms + FLOOR_MS;
     for (uint32_t i = 0; i < h->count; i++) {
         bool stays = lock_analysis_recency(h->logged[i]) > void_claim;
         uint64_t other = stays ? UINT64_MAX : lock_analysis_score(h->logged[i], now_ms);
         bool is_younger = h->logged[i]->log->first_ms > h->logged[lowest]->log->first_ms;
 
-        lowest = other < h->floor || (other == h->floor && is_younger) ? i : lowest;
-        h->floor = min_u64(other, h->floor);
+        lowest = other < h->min_score || (other == h->min_score && is_younger) ? i : lowest;
+        h->min_score = min_u64(other, h->min_score);
     }
-    if (score <= h->floor && claim <= void_claim) {
+    if (score <= h->min_score && claim <= void_claim) {
         return false;
     }
     drop_log(h, h->logged[lowest]);
@@ -180,8 +180,8 @@ bool lock_history_restore(struct lock_history *h, const struct lock_record *reco
         log_free(record->log);
         return false;
     }
-    list(h, add(h, record, name));
-    h->is_dated = false;
+    add_to_logged(h, add(h, record, name));
+    h->has_local_times = false;
     return true;
 }
 
@@ -196,7 +196,7 @@ struct history_event {
 
 /* Returns the size of the public part of a holder's value, at most LOCK_HISTORY_VALUE_MAX. The cut
  * does not split a UTF-8 character. */
-size_t lock_history_cut(const struct state_kv *kv)
+size_t lock_history_public_size(const struct state_kv *kv)
 {
     const size_t public_size = password_offset(kv->value, kv->value_size);
     size_t size = LOCK_HISTORY_VALUE_MAX;
@@ -212,7 +212,7 @@ size_t lock_history_cut(const struct state_kv *kv)
 
 static void set_value(struct lock_change *change, const struct state_kv *holder)
 {
-    change->value_size = (uint8_t)lock_history_cut(holder);
+    change->value_size = (uint8_t)lock_history_public_size(holder);
     change->is_value_cut = change->value_size < holder->value_size;
     if (change->value_size) {
         memcpy(change->value, holder->value, change->value_size);
@@ -221,7 +221,7 @@ static void set_value(struct lock_change *change, const struct state_kv *holder)
 
 /* Returns true if a lease has this flag, or had it until the current entry. The flags of a lease
  * are deleted in the same entry as the lease. */
-static bool was_marked(const struct state *state, enum candidate_flag mark, uint64_t lease)
+static bool had_flag(const struct state *state, enum candidate_flag mark, uint64_t lease)
 {
     struct internal_key memory;
     const struct state_op op = candidate_flag_op(STATE_OP_PUT, mark, lease, &memory);
@@ -241,9 +241,9 @@ static void explain_end(const struct lock_record *r, const struct history_event 
     out->gap_ms = out->fence ? 0 : LOCK_HISTORY_NO_GAP;
     out->was_killed = end == LOCK_END_KILLED;
     out->cause = (uint8_t)(out->was_killed ? LOCK_END_STOPPED : end);
-    if (was_marked(e->state, OWN_EVICTED, r->lease)) {
+    if (had_flag(e->state, CANDIDATE_FLAG_EVICTED, r->lease)) {
         out->cause = LOCK_END_EVICTED;
-    } else if (!lock_analysis_is_failure(out) && was_marked(e->state, OWN_ASKED, r->lease)) {
+    } else if (!lock_analysis_is_failure(out) && had_flag(e->state, CANDIDATE_FLAG_ASKED, r->lease)) {
         out->cause = LOCK_END_MOVED;
     }
 }
@@ -317,7 +317,7 @@ static void take_holder(struct lock_record *r, const struct history_event *e, co
     r->seen_ms = e->seen_ms;
     r->ttl_ms = lease ? lease->ttl_s * 1000 : 0;
     r->member = marks.member;
-    r->says_why = marks.yields;
+    r->reports_stops = marks.yields;
     r->is_service =
         lease && status_record_find(e->state, cursor_over(r->name, r->name_size), holder->lease).flags &
                      CANDIDATE_SERVICE;
@@ -335,7 +335,7 @@ static bool is_run_once(const struct state *state, const struct lock_record *r)
 static bool has_never_run(const struct lock_record *r, const struct lock_change *begin,
                           const struct lock_change *end)
 {
-    return r->says_why && end->cause == LOCK_END_EXPIRED && lock_cause_is_end(begin->cause) &&
+    return r->reports_stops && end->cause == LOCK_END_EXPIRED && lock_cause_is_end(begin->cause) &&
            !begin->is_evicted && begin->term == end->term &&
            end->at_ms + end->ttl_ms / 10 < begin->at_ms + end->ttl_ms;
 }
@@ -366,7 +366,7 @@ static void record_change(struct lock_record *r, const struct history_event *e, 
                                  .local_ms = e->seen_ms,
                                  .revision = e->command ? state_revision(e->state) : 0,
                                  .was_service = r->is_service,
-                                 .said_why = r->says_why,
+                                 .reported_stops = r->reports_stops,
                                  .previous = r->member,
                                  .cause = LOCK_CAUSE_UNSEEN};
 
@@ -387,7 +387,7 @@ static void record_change(struct lock_record *r, const struct history_event *e, 
     take_holder(r, e, holder);
     r->cause = change.cause;
     change.member = r->member;
-    change.is_evicted = e->command && change.fence && own_is_evicted(e->state, r->lease);
+    change.is_evicted = e->command && change.fence && lease_is_evicted(e->state, r->lease);
     set_value(&change, holder);
     append(r->log, &change);
     r->log->unlogged += e->seen_ms != 0;
@@ -397,7 +397,7 @@ static void record_change(struct lock_record *r, const struct history_event *e, 
 
 /* Finishes an update of a record's log. A log that is new (`had_log` is false) is dropped again
  * unless make_room() finds space for it. */
-static void settle(struct lock_history *h, struct lock_record *r, bool had_log, uint64_t now_ms)
+static void finish_log_update(struct lock_history *h, struct lock_record *r, bool had_log, uint64_t now_ms)
 {
     uint64_t score = lock_analysis_score(r, now_ms);
 
@@ -406,14 +406,14 @@ static void settle(struct lock_history *h, struct lock_record *r, bool had_log, 
         return;
     }
     if (!had_log) {
-        list(h, r);
+        add_to_logged(h, r);
     }
-    h->floor = min_u64(score, h->floor);
-    h->is_dated &= r->log->changes[r->log->count - 1].local_ms != 0;
+    h->min_score = min_u64(score, h->min_score);
+    h->has_local_times &= r->log->changes[r->log->count - 1].local_ms != 0;
     h->edits++;
 }
 
-static void review(struct lock_history *h, const struct history_event *e, const uint8_t *name,
+static void update_record(struct lock_history *h, const struct history_event *e, const uint8_t *name,
                    uint16_t name_size)
 {
     const struct state_lock_queue line = state_lock_queue(e->state, name, name_size);
@@ -433,7 +433,7 @@ static void review(struct lock_history *h, const struct history_event *e, const 
         begin_log(r, &line.first, e->at_ms);
     }
     r->had_waiter |= line.length > 1;
-    settle(h, r, had_log, e->at_ms);
+    finish_log_update(h, r, had_log, e->at_ms);
 }
 
 /* ---- Locks that are forgotten ---- */
@@ -485,7 +485,7 @@ void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now
     const int64_t step_ms = drift_ms > STEP_MIN_MS || drift_ms < -STEP_MIN_MS ? drift_ms : 0;
 
     h->clock_offset = now_ms - now;
-    for (uint32_t i = 0; i < h->count && (step_ms || !h->is_dated); i++) {
+    for (uint32_t i = 0; i < h->count && (step_ms || !h->has_local_times); i++) {
         const struct lock_log *log = h->logged[i]->log;
 
         for (struct lock_change *c = log->changes; c < log->changes + log->count; c++) {
@@ -493,7 +493,7 @@ void lock_history_follow_clock(struct lock_history *h, mono_ms now, uint64_t now
                 c->local_ms ? shifted(c->local_ms, step_ms) : lock_change_guess_time(c, now_ms);
         }
     }
-    h->is_dated = true;
+    h->has_local_times = true;
 }
 
 /* ---- Following the state ---- */
@@ -506,7 +506,7 @@ static void continue_search(struct lock_history *h, const struct history_event *
     for (uint32_t i = 0; i < LOCK_HISTORY_SEARCH_STEP && search->is_on; i++) {
         search->is_on = state_lock_queue_from(e->state, search->from, search->from_size, &line);
         if (search->is_on) {
-            review(h, e, line.first.key, line.name_size);
+            update_record(h, e, line.first.key, line.name_size);
             memcpy(search->from, line.first.key, line.name_size);
             search->from[line.name_size] = 0; /* the lowest name after it */
             search->from_size = line.name_size + 1U;
@@ -526,7 +526,7 @@ static bool awaits_search(const struct lock_history *h, struct cursor name)
     return !r || !r->fence;
 }
 
-/* Returns the first record from `r` on whose lock is held, or NULL. review() may free the record of
+/* Returns the first record from `r` on whose lock is held, or NULL. update_record() may free the record of
  * any free lock, so only a held one is safe as the next record of an iteration. */
 static struct lock_record *first_held(struct lock_record *r)
 {
@@ -536,7 +536,7 @@ static struct lock_record *first_held(struct lock_record *r)
     return r;
 }
 
-static void compare(struct lock_history *h, const struct history_event *e)
+static void compare_with_state(struct lock_history *h, const struct history_event *e)
 {
     uint64_t revision = state_revision(e->state);
 
@@ -546,7 +546,7 @@ static void compare(struct lock_history *h, const struct history_event *e)
     for (struct lock_record *r = first_held(RB_MIN(lock_records, &h->records)), *next; r;
          r = next) {
         next = first_held(RB_NEXT(lock_records, , r));
-        review(h, e, r->name, r->name_size);
+        update_record(h, e, r->name, r->name_size);
     }
     drop_forgotten(h, e->state);
     h->search = (struct lock_search){.is_on = true};
@@ -560,7 +560,7 @@ void lock_history_catch_up(struct lock_history *h, const struct state *state, ui
     uint64_t revision = state_revision(state);
 
     if (revision > h->revision || (revision == h->revision && !h->is_current)) {
-        compare(h, &e);
+        compare_with_state(h, &e);
     }
     continue_search(h, &e);
 }
@@ -582,6 +582,6 @@ void lock_history_applied(struct lock_history *h, const struct state *state,
         const struct history_event seen = {state, command, command->time_ms, now_ms};
         const struct history_event unseen = {.state = state, .at_ms = command->time_ms};
 
-        review(h, awaits_search(h, name) ? &unseen : &seen, name.data, (uint16_t)name.left);
+        update_record(h, awaits_search(h, name) ? &unseen : &seen, name.data, (uint16_t)name.left);
     }
 }

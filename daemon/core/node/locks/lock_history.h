@@ -50,7 +50,7 @@ struct lock_change {
     uint64_t local_ms; /* `at_ms` by this node's present clock; 0 if not known yet */
     uint64_t revision; /* revision of the entry, the same on all members; 0 if unknown */
     bool was_service;  /* the previous holder had a lock file */
-    bool said_why;     /* the previous holder could distinguish a stop from the end of its work */
+    bool reported_stops;     /* the previous holder could distinguish a stop from the end of its work */
     raft_id member;    /* the member of the holder; 0 if unknown */
     raft_id previous;  /* the member of the previous holder */
     uint8_t cause;
@@ -108,7 +108,7 @@ struct lock_record {
     uint64_t ttl_ms;
     raft_id member;
     uint8_t cause;   /* cause of the last change */
-    bool says_why;   /* the holder distinguishes a stop from the end of its work */
+    bool reports_stops;   /* the holder distinguishes a stop from the end of its work */
     bool is_service; /* the holder has a lock file */
     bool had_waiter; /* a candidate has waited since `busy_ms` */
     uint16_t name_size;
@@ -131,10 +131,10 @@ struct lock_history {
     bool is_current;   /* it was compared with the state, and has seen each entry since */
     struct lock_search search;
     uint64_t clock_offset; /* the wall clock minus the monotonic clock; 0: not known */
-    bool is_dated;         /* each change has its `local_ms` */
+    bool has_local_times;         /* each change has its `local_ms` */
     uint64_t edits;        /* grows whenever a log changes */
     uint64_t unlogged;       /* changes that lock_news.h cannot report, because no log has them */
-    uint64_t floor, floor_until_ms; /* cached lowest score of a droppable log, and its expiry */
+    uint64_t min_score, min_score_until_ms; /* cached lowest score of a droppable log, and its expiry */
 };
 
 void lock_history_done(struct lock_history *h);
@@ -169,6 +169,6 @@ bool lock_history_restore(struct lock_history *h, const struct lock_record *reco
 
 /* Returns how many bytes of a holder's value may be shown to every local user. They end before any
  * password. */
-size_t lock_history_cut(const struct state_kv *kv);
+size_t lock_history_public_size(const struct state_kv *kv);
 
 #endif

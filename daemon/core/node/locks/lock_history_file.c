@@ -83,7 +83,7 @@ static void put_record(const struct lock_record *r, uint32_t most, struct buf *o
     buf_put_u64(out, log->first_ms);
     buf_put_u8(out, (uint8_t)((log->is_cut || first ? IS_CUT : 0) | (log->has_hole ? HAS_HOLE : 0) |
                               (log->is_abandoned ? IS_ABANDONED : 0) |
-                              (r->says_why ? SAYS_WHY : 0) | (r->had_waiter ? HAD_WAITER : 0)));
+                              (r->reports_stops ? SAYS_WHY : 0) | (r->had_waiter ? HAD_WAITER : 0)));
     buf_put_u8(out, (uint8_t)(log->count - first));
     for (uint32_t i = first; i < log->count; i++) {
         put_change(&log->changes[i], out);
@@ -192,7 +192,7 @@ static bool take_record(struct lock_history *h, struct cursor *in)
     log.is_cut = flags & IS_CUT;
     log.has_hole = flags & HAS_HOLE;
     log.is_abandoned = flags & IS_ABANDONED;
-    r.says_why = flags & SAYS_WHY;
+    r.reports_stops = flags & SAYS_WHY;
     r.had_waiter = flags & HAD_WAITER;
     r.fence = last->fence;
     r.since_ms = last->at_ms;

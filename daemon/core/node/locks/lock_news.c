@@ -12,12 +12,12 @@ static mono_ms allows_at(mono_ms until, uint32_t burst, uint32_t every_ms)
     return until > credit ? until - credit : 0;
 }
 
-static void pay(mono_ms *until, mono_ms now, uint32_t every_ms)
+static void charge_limit(mono_ms *until, mono_ms now, uint32_t every_ms)
 {
     *until = mono_later(*until, now) + every_ms;
 }
 
-static bool matters(const struct lock_record *r)
+static bool is_important(const struct lock_record *r)
 {
     return r->had_waiter || r->log->is_abandoned || r->log->failures > 0;
 }
@@ -28,7 +28,7 @@ static mono_ms log_lock_changes(struct lock_news *news, const struct lock_record
                          lock_news_cb *cb, void *arg)
 {
     struct lock_log *log = r->log;
-    mono_ms *all = &news->log_limit_until[matters(r)];
+    mono_ms *all = &news->log_limit_until[is_important(r)];
 
     while (log->unlogged > 0) {
         mono_ms own_at = allows_at(log->log_limit_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS);
@@ -37,8 +37,8 @@ static mono_ms log_lock_changes(struct lock_news *news, const struct lock_record
         if (own_at > now || all_at > now) {
             return mono_later(own_at, all_at);
         }
-        pay(&log->log_limit_until, now, LOCK_NEWS_EVERY_MS);
-        pay(all, now, LOCK_NEWS_ALL_EVERY_MS);
+        charge_limit(&log->log_limit_until, now, LOCK_NEWS_EVERY_MS);
+        charge_limit(all, now, LOCK_NEWS_ALL_EVERY_MS);
         bool is_last = allows_at(log->log_limit_until, LOCK_NEWS_BURST, LOCK_NEWS_EVERY_MS) > now ||
                        allows_at(*all, LOCK_NEWS_ALL_BURST, LOCK_NEWS_ALL_EVERY_MS) > now;
         uint32_t back = is_last ? 1 : min_u32(log->unlogged, log->count);

@@ -85,7 +85,7 @@ static uint32_t leaders_until(const struct leader_history *leaders, const struct
 /* Returns how long after an election the end of a holder may still have been delayed by that
  * election. A release waits for a leader, and each new leader extends a lease by at most its TTL
  * and a grace period. */
-static uint64_t reach_of(const struct lock_change *end)
+static uint64_t election_effect_ms(const struct lock_change *end)
 {
     return end->ttl_ms ? end->ttl_ms + end->ttl_ms / 2 : REPEAT_MS;
 }
@@ -95,7 +95,7 @@ static uint64_t reach_of(const struct lock_change *end)
 static uint64_t delay_of(const struct lock_change *end, uint64_t begin_ms,
                          const struct leader_history *leaders)
 {
-    uint64_t reach_ms = reach_of(end);
+    uint64_t reach_ms = election_effect_ms(end);
     uint64_t from_ms = end->at_ms;
 
     for (uint32_t i = leaders_until(leaders, end); i-- > 0;) {
@@ -155,7 +155,7 @@ static bool may_not_have_run(const struct lock_change *end, const struct lock_ch
     const uint64_t delay_ms = delay_of(end, 0, leaders);
     return !begin->fence ||
            since(begin->at_ms, end->at_ms) <
-               (delay_ms == LOCK_HISTORY_NO_GAP ? reach_of(end) : delay_ms + end->ttl_ms);
+               (delay_ms == LOCK_HISTORY_NO_GAP ? election_effect_ms(end) : delay_ms + end->ttl_ms);
 }
 
 uint64_t lock_analysis_gap_max(const struct lock_log *log, const struct lock_change *change,
@@ -231,11 +231,11 @@ static bool failed_before(const struct lock_log *log)
 bool lock_analysis_abandons(const struct lock_record *r, const struct lock_change *change)
 {
     uint64_t busy_ms = since(r->busy_ms + change->ttl_ms, change->at_ms);
-    bool lost_its_lease = r->says_why && change->cause != LOCK_END_DIED;
+    bool lost_its_lease = r->reports_stops && change->cause != LOCK_END_DIED;
 
     switch (change->cause) {
     case LOCK_END_RELEASED:
-        return !r->says_why && r->had_waiter && busy_ms >= HOUR_MS;
+        return !r->reports_stops && r->had_waiter && busy_ms >= HOUR_MS;
     case LOCK_END_DIED:
     case LOCK_END_EXPIRED:
     case LOCK_END_EVICTED:

@@ -17,7 +17,7 @@ static void apply_membership(struct node *n, const struct raft_entry *e)
         if (gone->index != e->index) {
             continue;
         }
-        state_forget(n->state, gone->id, checkpoint_rows(n));
+        state_forget_requests(n->state, gone->id, checkpoint_rows(n));
         if (gone->id == n->config.raft.id && uuid_equal(&gone->store, &n->config.raft.store)) {
             writes_removed(n, true);
             reads_removed(n);
@@ -54,8 +54,8 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
     }
     struct node_write_slot *own = writes_find(n, e->index, &command.request);
     state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result,
-                checkpoint_rows(n), own ? own->found : NULL);
-    lock_history_applied(n->locks, n->state, &command, e->index > n->found.last ? n->wall_ms : 0);
+                checkpoint_rows(n), own ? own->results : NULL);
+    lock_history_applied(n->locks, n->state, &command, e->index > n->view_at_start.last ? n->wall_ms : 0);
     stopwatches_applied(n);
     leases_applied(n);
     keepalives_applied(n);
@@ -72,7 +72,7 @@ static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
     if (e->type == RAFT_ENTRY_COMMAND) {
         return apply_command(n, e);
     }
-    state_skip(n->state, e->index, e->term);
+    state_skip_entry(n->state, e->index, e->term);
     if (e->type == RAFT_ENTRY_MEMBERSHIP) {
         apply_membership(n, e);
     } else {
@@ -85,9 +85,9 @@ static uint32_t apply_entry(struct node *n, const struct raft_entry *e)
  * replaces the state. */
 bool apply_is_behind(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
-    return state_index(n->state) < view.commit && !snapshot_receive_is_written(n);
+    return state_index(n->state) < view.commit && !snapshot_receive_is_installing(n);
 }
 
 void apply_turn(struct node *n)
@@ -99,7 +99,7 @@ void apply_turn(struct node *n)
 
     lock_history_follow_clock(n->locks, n->now, n->wall_ms);
     lock_history_catch_up(n->locks, n->state, n->wall_ms);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     while (left > 0 && keys < STATE_DELETES_MAX && n->out.fatal == 0 && apply_is_behind(n)) {
         raft_index behind = view.commit - state_index(n->state);
         uint32_t count = (uint32_t)min_u64(behind, APPLY_ENTRIES);

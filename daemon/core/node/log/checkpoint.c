@@ -22,7 +22,7 @@ int node_restore_applied(struct node *n, const struct state_position *position)
     return code;
 }
 
-void node_restore_anew(struct node *n)
+void node_restore_empty_state(struct node *n)
 {
     state_free(n->state);
     n->state = state_new();
@@ -31,14 +31,14 @@ void node_restore_anew(struct node *n)
 
 static struct saved_owner owner_of(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     return (struct saved_owner){.cluster = view.cluster, .store = n->config.raft.store};
 }
 
 void node_restore_summary(struct node *n, const void *data, size_t size)
 {
-    saved_take(n->state, data, size, true); /* it may have come with a snapshot */
+    saved_restore(n->state, data, size, true); /* it may have come with a snapshot */
 }
 
 const char *node_restore_history(struct node *n, const void *data, size_t size)
@@ -77,7 +77,7 @@ static bool has_snapshot_rows(const struct node *n)
 /* Returns true if the disk has staged rows of a snapshot that was dropped. */
 static bool has_leftovers(const struct node *n)
 {
-    return n->checkpoint.has_staged && !n->incoming.has_parts;
+    return n->checkpoint.has_staged && !n->snapshot_in.has_parts;
 }
 
 bool node_checkpoint_is_urgent(const struct node *n)
@@ -106,9 +106,9 @@ static void swap_rows(struct state_rows *a, struct state_rows *b)
 bool node_checkpoint_wanted(const struct node *n)
 {
     raft_index applied = state_index(n->state);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
-    if (!n->config.keeps_rows || n->checkpoint.under_way || snapshot_receive_is_written(n)) {
+    if (!n->config.keeps_rows || n->checkpoint.under_way || snapshot_receive_is_installing(n)) {
         return false;
     }
     if (has_snapshot_rows(n)) { /* the snapshot's term has to be durable first */
@@ -132,34 +132,34 @@ struct state_position node_applied_position(struct node *n)
 
 const struct node_checkpoint *node_checkpoint_take(struct node *n)
 {
-    struct node_checkpoint *hand = &n->checkpoint.hand;
+    struct node_checkpoint *current = &n->checkpoint.current;
 
     rd_assert(node_checkpoint_wanted(n));
     n->checkpoint.under_way = true;
-    *hand = (struct node_checkpoint){.summary = hand->summary};
-    hand->summary.size = 0;
+    *current = (struct node_checkpoint){.summary = current->summary};
+    current->summary.size = 0;
     if (has_snapshot_rows(n)) {
-        snapshot_receive_checkpoint(n, hand);
-        n->checkpoint.has_staged |= hand->is_staged;
+        snapshot_receive_checkpoint(n, current);
+        n->checkpoint.has_staged |= current->is_staged;
     } else if (has_leftovers(n)) {
-        hand->is_staged = hand->anew = true;
+        current->is_staged = current->replaces_all = true;
     } else {
-        saved_for_checkpoint(n->state, &hand->summary);
+        saved_for_checkpoint(n->state, &current->summary);
         n->checkpoint.rows_limit = ROWS_BYTES;
-        hand->level = state_level(n->state);
-        hand->anew = n->checkpoint.index == 0;
-        swap_rows(&hand->rows, &n->checkpoint.rows);
-        hand->position = node_applied_position(n);
+        current->level = state_level(n->state);
+        current->replaces_all = n->checkpoint.index == 0;
+        swap_rows(&current->rows, &n->checkpoint.rows);
+        current->position = node_applied_position(n);
     }
-    return hand;
+    return current;
 }
 
 /* Frees the finished checkpoint. Its row buffer is not reused, because it may be as large as the
  * whole state. */
 static void checkpoint_done(struct node *n)
 {
-    raft_point_done(&n->checkpoint.hand.position.at);
-    state_rows_done(&n->checkpoint.hand.rows);
+    raft_point_done(&n->checkpoint.current.position.at);
+    state_rows_done(&n->checkpoint.current.rows);
 }
 
 void checkpoint_turn(struct node *n)
@@ -175,14 +175,14 @@ void node_checkpointed(struct node *n)
 
     rd_assert(c->under_way);
     c->under_way = false;
-    if (c->hand.is_staged) {
-        c->has_staged = c->hand.rows.count > 0;
-    } else if (snapshot_receive_is_written(n)) {
-        c->has_staged &= !c->hand.takes_staged;
+    if (c->current.is_staged) {
+        c->has_staged = c->current.rows.count > 0;
+    } else if (snapshot_receive_is_installing(n)) {
+        c->has_staged &= !c->current.takes_staged;
         state_rows_done(&c->rows); /* these belong to the state before the snapshot */
         snapshot_receive_written(n);
     } else {
-        c->index = c->hand.position.at.index;
+        c->index = c->current.position.at.index;
     }
     checkpoint_done(n);
     checkpoint_turn(n);
@@ -190,15 +190,15 @@ void node_checkpointed(struct node *n)
 
 void node_checkpoint_failed(struct node *n)
 {
-    struct state_rows *rows = &n->checkpoint.hand.rows;
+    struct state_rows *rows = &n->checkpoint.current.rows;
 
     rd_assert(n->checkpoint.under_way);
     n->checkpoint.under_way = false;
     /* There is one checkpoint at a time, so if the current snapshot has parts, this part belongs to
      * it. */
-    if (n->checkpoint.hand.is_staged ? n->incoming.has_parts : snapshot_receive_is_written(n)) {
+    if (n->checkpoint.current.is_staged ? n->snapshot_in.has_parts : snapshot_receive_is_installing(n)) {
         snapshot_receive_failed(n);
-    } else if (!n->checkpoint.hand.is_staged) {
+    } else if (!n->checkpoint.current.is_staged) {
         state_rows_append(rows, &n->checkpoint.rows);
         state_rows_compact(rows);
         swap_rows(rows, &n->checkpoint.rows);
@@ -209,7 +209,7 @@ void node_checkpoint_failed(struct node *n)
 void checkpoint_free(struct node *n)
 {
     state_rows_done(&n->checkpoint.rows);
-    state_rows_done(&n->checkpoint.hand.rows);
-    buf_done(&n->checkpoint.hand.summary);
-    raft_point_done(&n->checkpoint.hand.position.at);
+    state_rows_done(&n->checkpoint.current.rows);
+    buf_done(&n->checkpoint.current.summary);
+    raft_point_done(&n->checkpoint.current.position.at);
 }

@@ -7,7 +7,7 @@
 
 struct checkpoint {
     struct state_rows rows;      /* changed since the checkpoint under way, or since the last one */
-    struct node_checkpoint hand; /* the checkpoint under way */
+    struct node_checkpoint current; /* the checkpoint under way */
     bool under_way;
     bool has_staged;     /* the disk may have staged rows */
     uint64_t rows_limit; /* above this size, older versions of a row are dropped */

@@ -23,7 +23,7 @@ void disk_probe_turn(struct node *n)
 /* Returns true if the loss of the log should count as a stalled disk. A leader is exempt while the
  * other voters cannot write without it, because no successor could be elected, and it still serves
  * reads, and so backups. */
-static bool gives_way_for_loss(const struct node *n, const struct raft_view *view)
+static bool lost_log_counts_as_stall(const struct node *n, const struct raft_view *view)
 {
     return n->disk.is_lost && (view->state != RAFT_LEADER || !node_is_unwritable(n, n->now));
 }
@@ -33,14 +33,14 @@ static bool gives_way_for_loss(const struct node *n, const struct raft_view *vie
  * still renew leases. */
 void disk_probe_report_stall(struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     bool is_harmless =
-        view.state == RAFT_LEADER && n->saving.is_probe && !raft_save_promises(n->raft);
-    bool stalled = (n->disk.is_stalled && !is_harmless) || gives_way_for_loss(n, &view);
+        view.state == RAFT_LEADER && n->saving.is_probe && !raft_save_blocks_messages(n->raft);
+    bool stalled = (n->disk.is_stalled && !is_harmless) || lost_log_counts_as_stall(n, &view);
     if (stalled != view.disk_stalled) {
         contact_update_core_disks(n);
         core_step(n, &(struct raft_event){.type = RAFT_EV_DISK, .disk = {.stalled = stalled}});
-        handover_notice(n);
+        handover_track_core(n);
     }
 }

@@ -1,7 +1,7 @@
 /* Opens the new rows, frees the keys of the old state, and reads the rows into a new state.
  *
  * The old rows are gone, so there is no way back. Until the end, the old state remains the node's
- * state, without the keys of the clients (state_shed()). */
+ * state, without the keys of the clients (state_free_some()). */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -12,7 +12,7 @@ enum { SHED_KEYS = 16384 }; /* keys freed in one turn, which takes a few millise
 
 bool node_has_keys(const struct node *n)
 {
-    return !state_is_shed(n->state);
+    return !state_is_being_freed(n->state);
 }
 
 void snapshot_load_begin(struct node *n, const struct state_position *position)
@@ -25,7 +25,7 @@ void snapshot_load_begin(struct node *n, const struct state_position *position)
  * free keys faster than snapshot pieces bring them, so it is still small. */
 void snapshot_load_discard(struct node *n, struct state *state)
 {
-    if (n->load.unneeded || !state || state_shed(state, SHED_KEYS)) {
+    if (n->load.unneeded || !state || state_free_some(state, SHED_KEYS)) {
         state_free(state);
     } else {
         n->load.unneeded = state;
@@ -35,7 +35,7 @@ void snapshot_load_discard(struct node *n, struct state *state)
 static void close_reader(struct node *n)
 {
     if (n->load.reader) {
-        n->outgoing.source.close(n->outgoing.source.arg, n->load.reader);
+        n->snapshots_out.source.close(n->snapshots_out.source.arg, n->load.reader);
         n->load.reader = NULL;
     }
 }
@@ -47,7 +47,7 @@ static void wait_for_source(struct node *n)
 
 /* Stops the process because the stored snapshot cannot be read back. The next start reads the same
  * rows, and says what to do if they are still damaged. */
-static void fail(struct node *n)
+static void fail_load(struct node *n)
 {
     char why[NODE_FATAL_SIZE];
 
@@ -64,7 +64,7 @@ static void open_reader(struct node *n)
     struct snapshot_load *l = &n->load;
     struct state_position found = {0};
 
-    l->reader = n->outgoing.source.open(n->outgoing.source.arg, n->config.raft.id, &found);
+    l->reader = n->snapshots_out.source.open(n->snapshots_out.source.arg, n->config.raft.id, &found);
     raft_point_done(&found.at); /* the digest shows whether these are the right rows */
     if (l->reader) {
         l->state = state_new();
@@ -86,7 +86,7 @@ static void read_piece(struct node *n)
     struct buf *piece = &n->scratch;
 
     piece->size = 0;
-    const int more = n->outgoing.source.read(n->outgoing.source.arg, l->reader,
+    const int more = n->snapshots_out.source.read(n->snapshots_out.source.arg, l->reader,
                                              n->config.piece_bytes_max, piece);
     if (more == -RD_ENOT_READY) { /* the source has closed these rows: begin again */
         close_reader(n);
@@ -97,7 +97,7 @@ static void read_piece(struct node *n)
                (piece->size > 0 && stream_each_row(piece->data, piece->size, load_row, l->state)) ||
                (more == 0 && state_load_done(l->state, position->at.index, position->at.term,
                                              position->revision, position->digest))) {
-        fail(n);
+        fail_load(n);
     } else if (more == 0) {
         close_reader(n);
         l->is_complete = true;
@@ -116,13 +116,13 @@ void snapshot_load_turn(struct node *n)
         l->unneeded = NULL;
         snapshot_load_discard(n, unneeded);
     }
-    if (!l->position || l->unneeded || !n->outgoing.source.open || (!l->reader && n->now < l->due)) {
+    if (!l->position || l->unneeded || !n->snapshots_out.source.open || (!l->reader && n->now < l->due)) {
         return;
     }
     l->due = n->now;
     if (!l->reader) {
         open_reader(n);
-    } else if (state_shed(n->state, SHED_KEYS)) {
+    } else if (state_free_some(n->state, SHED_KEYS)) {
         read_piece(n);
     }
 }
@@ -140,7 +140,7 @@ struct state *snapshot_load_take(struct node *n)
 mono_ms snapshot_load_deadline(const struct node *n)
 {
     return n->load.unneeded                          ? n->now
-           : n->load.position && n->outgoing.source.open ? n->load.due
+           : n->load.position && n->snapshots_out.source.open ? n->load.due
                                                      : UINT64_MAX;
 }
 

@@ -18,25 +18,25 @@ enum {
     SUMMARY_BYTES = 1 << 20,
 };
 
-static bool is_from(const struct snapshot_receive *in, const struct raft_msg *m)
+static bool is_same_sender(const struct snapshot_receive *in, const struct raft_msg *m)
 {
     return in->phase != NODE_INCOMING_NONE && in->last.from == m->from && in->last.term == m->term;
 }
 
-static bool is_of(const struct snapshot_receive *in, const struct raft_msg *m)
+static bool is_same_snapshot(const struct snapshot_receive *in, const struct raft_msg *m)
 {
-    return is_from(in, m) && in->last.index == m->index && in->last.log_term == m->log_term;
+    return is_same_sender(in, m) && in->last.index == m->index && in->last.log_term == m->log_term;
 }
 
 static void snapshot_receive_drop(struct node *n)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
 
-    rd_assert(!snapshot_receive_is_written(n));
+    rd_assert(!snapshot_receive_is_installing(n));
     for (uint32_t i = 0; i < in->held_count; i++) {
         blob_unref(in->held[i].data);
     }
-    saved_take_free(in->taking);
+    saved_restore_free(in->taking);
     snapshot_load_discard(n, in->state);
     audit_free(in->audit);
     state_rows_done(&in->rows);
@@ -68,7 +68,7 @@ static int take_row(void *arg, const void *key, size_t key_size, const void *val
 
 /* Returns true if the snapshot's membership can be decoded. This is checked before it is stored,
  * because a damaged membership would stop the node at each start. */
-static bool is_membership(const struct stream_head *head)
+static bool has_valid_membership(const struct stream_head *head)
 {
     struct raft_membership *m = mem_zalloc(sizeof *m);
     int code =
@@ -80,19 +80,19 @@ static bool is_membership(const struct stream_head *head)
 
 static bool has_large_state(const struct node *n)
 {
-    return n->config.part_bytes && n->outgoing.source.open &&
+    return n->config.part_bytes && n->snapshots_out.source.open &&
            state_bytes(n->state) > n->config.part_bytes;
 }
 
 static int take_head(struct node *n, const struct blob *data)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
     const struct raft_msg *m = &in->last;
     struct stream_head head;
     int code = stream_get_head(data->data, data->size, &head);
 
     if (code || head.index != m->index || head.term != m->log_term || head.chain != m->chain ||
-        !is_membership(&head)) {
+        !has_valid_membership(&head)) {
         return -RD_ECORRUPT;
     }
     if (has_large_state(n)) {
@@ -117,11 +117,11 @@ static int take_head(struct node *n, const struct blob *data)
  * have several 100,000 changes. */
 static void continue_history(struct node *n)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
     const size_t bytes = n->config.part_bytes ? n->config.piece_bytes_max : SIZE_MAX;
 
-    if (in->taking && saved_take_step(in->taking, bytes)) {
-        saved_take_free(in->taking);
+    if (in->taking && saved_restore_step(in->taking, bytes)) {
+        saved_restore_free(in->taking);
         in->taking = NULL;
     }
 }
@@ -130,9 +130,9 @@ static void continue_history(struct node *n)
  * fails. */
 static void take_history(struct node *n)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
 
-    in->taking = saved_take_begin(in->state, in->history.data, in->history.size, true);
+    in->taking = saved_restore_begin(in->state, in->history.data, in->history.size, true);
     continue_history(n);
 }
 
@@ -148,7 +148,7 @@ static int check_digest(struct snapshot_receive *in)
 
 static int take_piece(struct node *n, const struct node_piece *p)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
     const struct blob *data = p->data;
     int code = p->offset == 0 ? take_head(n, data)
                : p->done      ? stream_check_tail(data->data, data->size, in->received)
@@ -194,9 +194,9 @@ static bool held_next(struct snapshot_receive *in, struct node_piece *out)
     return false;
 }
 
-static int take_all(struct node *n, const struct node_piece *first)
+static int take_consecutive_pieces(struct node *n, const struct node_piece *first)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
     struct node_piece next;
     int code = take_piece(n, first);
 
@@ -218,9 +218,9 @@ static uint64_t held_to(const struct snapshot_receive *in)
     return end;
 }
 
-static void answer(struct node *n, const struct raft_msg *m, bool reject)
+static void answer_piece(struct node *n, const struct raft_msg *m, bool reject)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
 
     in->answer_pending = false;
     core_step(n, &(struct raft_event){.type = RAFT_EV_PIECE_TAKEN,
@@ -231,7 +231,7 @@ static void answer(struct node *n, const struct raft_msg *m, bool reject)
 }
 
 /* Keeps the message without its data, for the answer when the snapshot is installed. */
-static void remember(struct snapshot_receive *in, const struct raft_msg *m)
+static void remember_last_piece(struct snapshot_receive *in, const struct raft_msg *m)
 {
     in->last = *m;
     in->last.data = NULL;
@@ -250,24 +250,24 @@ static bool is_of_another_attempt(const struct snapshot_receive *in, const struc
 void snapshot_receive_take(struct node *n, const struct raft_msg *m)
 {
     const struct node_piece piece = {.offset = m->offset, .done = m->done, .data = m->data};
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
     int code = 0;
 
-    if (is_of(in, m) && is_of_another_attempt(in, &piece)) {
+    if (is_same_snapshot(in, m) && is_of_another_attempt(in, &piece)) {
         snapshot_receive_drop(n);
     }
-    if (!is_of(in, m)) {
+    if (!is_same_snapshot(in, m)) {
         /* the sender has given up that older snapshot */
-        bool is_older = is_from(in, m) && m->index < in->last.index;
-        if (is_older || snapshot_receive_is_written(n)) {
+        bool is_older = is_same_sender(in, m) && m->index < in->last.index;
+        if (is_older || snapshot_receive_is_installing(n)) {
             return; /* the sender will ask again */
         }
         snapshot_receive_drop(n);
         in->phase = NODE_INCOMING_RECEIVING;
     }
-    remember(in, m);
+    remember_last_piece(in, m);
     if (in->phase == NODE_INCOMING_RECEIVING && m->offset == in->received) {
-        code = take_all(n, &piece);
+        code = take_consecutive_pieces(n, &piece);
     } else if (in->phase == NODE_INCOMING_RECEIVING && m->offset > in->received) {
         hold_piece(in, &piece);
     }
@@ -277,7 +277,7 @@ void snapshot_receive_take(struct node *n, const struct raft_msg *m)
         in->answer_pending = true;
         return;
     }
-    answer(n, m, code != 0);
+    answer_piece(n, m, code != 0);
     if (code) {
         snapshot_receive_drop(n);
     }
@@ -285,57 +285,57 @@ void snapshot_receive_take(struct node *n, const struct raft_msg *m)
 
 bool snapshot_receive_is_whole(const struct node *n)
 {
-    return n->incoming.phase == NODE_INCOMING_WHOLE;
+    return n->snapshot_in.phase == NODE_INCOMING_WHOLE;
 }
 
 bool snapshot_receive_has_part(const struct node *n)
 {
-    const struct snapshot_receive *in = &n->incoming;
+    const struct snapshot_receive *in = &n->snapshot_in;
 
     return in->phase == NODE_INCOMING_RECEIVING && n->config.part_bytes &&
            in->rows.bytes.size + (uint64_t)in->rows.count * ROW_COST >= n->config.part_bytes;
 }
 
-bool snapshot_receive_is_written(const struct node *n)
+bool snapshot_receive_is_installing(const struct node *n)
 {
-    return n->incoming.phase == NODE_INCOMING_WRITING || n->incoming.phase == NODE_INCOMING_LOADING;
+    return n->snapshot_in.phase == NODE_INCOMING_WRITING || n->snapshot_in.phase == NODE_INCOMING_LOADING;
 }
 
 static bool can_answer(const struct node *n)
 {
-    return n->incoming.answer_pending && !snapshot_receive_has_part(n);
+    return n->snapshot_in.answer_pending && !snapshot_receive_has_part(n);
 }
 
 mono_ms snapshot_receive_deadline(const struct node *n)
 {
-    return can_answer(n) || n->incoming.taking ? n->now : UINT64_MAX;
+    return can_answer(n) || n->snapshot_in.taking ? n->now : UINT64_MAX;
 }
 
 /* Sends a withheld answer once the disk has caught up. Drops the snapshot if the log has reached
  * its index meanwhile, or if there is a new term. */
 void snapshot_receive_turn(struct node *n)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
 
     continue_history(n);
     if (in->phase != NODE_INCOMING_RECEIVING && in->phase != NODE_INCOMING_WHOLE) {
         return;
     }
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     if (view.term != in->last.term || view.commit >= in->last.index) {
         snapshot_receive_drop(n);
     } else if (can_answer(n)) {
-        answer(n, &in->last, false);
+        answer_piece(n, &in->last, false);
     }
 }
 
 void snapshot_receive_checkpoint(struct node *n, struct node_checkpoint *checkpoint)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
 
     checkpoint->rows = in->rows;
     in->rows = (struct state_rows){0};
-    checkpoint->anew = !in->has_parts;
+    checkpoint->replaces_all = !in->has_parts;
     if (in->phase == NODE_INCOMING_RECEIVING) {
         checkpoint->is_staged = in->has_parts = true;
         return;
@@ -355,15 +355,15 @@ void snapshot_receive_checkpoint(struct node *n, struct node_checkpoint *checkpo
 
 void snapshot_receive_written(struct node *n)
 {
-    n->incoming.phase = NODE_INCOMING_LOADING;
-    if (!n->incoming.state) {
-        snapshot_load_begin(n, &n->incoming.position);
+    n->snapshot_in.phase = NODE_INCOMING_LOADING;
+    if (!n->snapshot_in.state) {
+        snapshot_load_begin(n, &n->snapshot_in.position);
     }
 }
 
 raft_index snapshot_receive_install(struct node *n)
 {
-    struct snapshot_receive *in = &n->incoming;
+    struct snapshot_receive *in = &n->snapshot_in;
     const raft_index index = in->position.at.index;
 
     if (in->phase == NODE_INCOMING_LOADING && !in->state &&
@@ -373,7 +373,7 @@ raft_index snapshot_receive_install(struct node *n)
     if (in->phase != NODE_INCOMING_LOADING || !in->state || in->taking) {
         return 0;
     }
-    state_succeed(in->state, n->state);
+    state_replace(in->state, n->state);
     n->state = in->state;
     in->state = NULL;
     stopwatches_clear(n); /* the snapshot does not show renewals */
@@ -394,21 +394,21 @@ raft_index snapshot_receive_install(struct node *n)
 /* Rejects the snapshot, which did not fit on the disk. This node's own data is unchanged. */
 void snapshot_receive_failed(struct node *n)
 {
-    n->incoming.phase = NODE_INCOMING_RECEIVING;
-    answer(n, &n->incoming.last, true);
+    n->snapshot_in.phase = NODE_INCOMING_RECEIVING;
+    answer_piece(n, &n->snapshot_in.last, true);
     snapshot_receive_drop(n);
 }
 
 void snapshot_receive_stop(struct node *n)
 {
     snapshot_load_close(n);
-    if (n->incoming.phase == NODE_INCOMING_RECEIVING) {
+    if (n->snapshot_in.phase == NODE_INCOMING_RECEIVING) {
         snapshot_receive_drop(n);
     }
 }
 
 void snapshot_receive_free(struct node *n)
 {
-    n->incoming.phase = NODE_INCOMING_NONE;
+    n->snapshot_in.phase = NODE_INCOMING_NONE;
     snapshot_receive_drop(n);
 }

@@ -38,7 +38,7 @@ bool snapshot_receive_is_whole(const struct node *n);
 /* Returns true if enough received rows wait to be staged on disk as a part. */
 bool snapshot_receive_has_part(const struct node *n);
 /* Returns true while the snapshot is being written or loaded. Nothing may be applied meanwhile. */
-bool snapshot_receive_is_written(const struct node *n);
+bool snapshot_receive_is_installing(const struct node *n);
 /* Moves the waiting rows into an empty checkpoint: a part, or the rest of a whole snapshot. */
 void snapshot_receive_checkpoint(struct node *n, struct node_checkpoint *checkpoint);
 /* Reports that the checkpoint with the last rows of the snapshot is durable. */

@@ -29,13 +29,13 @@ struct outgoing_snapshot { /* the snapshot for one member */
     uint64_t acked_seq;   /* of the last message when `acked` last grew */
     struct node_piece pieces[NODE_PIECES_MAX]; /* sent and not acknowledged */
     uint32_t count;
-    mono_ms began, moved; /* start, and last progress */
+    mono_ms began, progressed_at; /* start, and last progress */
     /* since when messages may be lost, so that sending waits for an answer; 0 once the receiver has
      * answered */
     mono_ms lost_at;
     mono_ms heard;       /* time of the last answer or probe */
     mono_ms probe_timeout_ms; /* without an answer for this time, ask again */
-    mono_ms again_at;    /* not begun: no attempt before this time */
+    mono_ms retry_at;    /* not begun: no attempt before this time */
     uint32_t failures;   /* each one doubles the time until the next attempt */
     /* the receiver's process was sent a snapshot, and has not installed or refused it */
     bool is_receiving;

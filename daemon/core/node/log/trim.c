@@ -88,9 +88,9 @@ bool node_log_is_long(const struct node *n)
 }
 
 /* Returns the index of the last entry that may be trimmed. */
-static raft_index limit(const struct node *n)
+static raft_index trim_limit(const struct node *n)
 {
-    raft_index needed = raft_needed(n->raft);
+    raft_index needed = raft_entries_needed_after(n->raft);
     raft_index after_snapshots = snapshot_send_needed(n);
 
     needed = min_u64(needed, after_snapshots);
@@ -118,7 +118,7 @@ static bool waits_for_member(const struct node *n, const struct log_segment *old
 
 /* Returns true if the oldest segment can be trimmed because the others hold enough. On a low disk
  * they always do, because deleted entries free pages for new ones. */
-static bool is_spare(const struct node *n, const struct log_segment *oldest)
+static bool may_trim_segment(const struct node *n, const struct log_segment *oldest)
 {
     const struct trim *t = &n->trim;
 
@@ -142,7 +142,7 @@ void node_drop_damaged(struct node *n, raft_index index)
 static void trim_damaged(struct node *n)
 {
     struct trim *t = &n->trim;
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     const raft_index to = n->checkpoint.index;
 
     if (to < t->damaged || to > min_u64(view.commit, view.saved)) {
@@ -159,11 +159,11 @@ void trim_turn(struct node *n)
 {
     struct trim *t = &n->trim;
     raft_index to = 0;
-    raft_index most = t->count > 0 ? limit(n) : 0;
+    raft_index most = t->count > 0 ? trim_limit(n) : 0;
 
     while (t->count > 0) {
         const struct log_segment *s = segment_at(t, 0);
-        if (!is_spare(n, s) || s->last > most) {
+        if (!may_trim_segment(n, s) || s->last > most) {
             break;
         }
         to = s->last;

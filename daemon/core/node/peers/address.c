@@ -23,7 +23,7 @@ enum {
     DIAL_TIMEOUT_MAX_MS = 30000,
 };
 
-static const struct node_address *where_find(const struct node *n, raft_id id)
+static const struct node_address *dial_state_find(const struct node *n, raft_id id)
 {
     for (uint32_t i = 0; i < n->addresses.count; i++) {
         if (n->addresses.items[i].id == id) {
@@ -35,9 +35,9 @@ static const struct node_address *where_find(const struct node *n, raft_id id)
 
 /* Returns the dial state of this node, and creates it if needed. A new row replaces that of a
  * server that is no longer listed, so there is always space. */
-static struct node_address *where_get(struct node *n, raft_id id)
+static struct node_address *dial_state_get(struct node *n, raft_id id)
 {
-    const struct node_address *known = where_find(n, id);
+    const struct node_address *known = dial_state_find(n, id);
     uint32_t at = known ? (uint32_t)(known - n->addresses.items) : 0;
 
     if (known) {
@@ -55,7 +55,7 @@ static struct node_address *where_get(struct node *n, raft_id id)
 
 /* ---- Where to dial ---- */
 
-static const char *said_address(const struct node *n, raft_id id)
+static const char *advertised_address(const struct node *n, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
 
@@ -65,7 +65,7 @@ static const char *said_address(const struct node *n, raft_id id)
     return peer ? peer->hello.address : "";
 }
 
-const char *address_found(const struct peer_hello *hello, raft_id id)
+const char *address_reported_in(const struct peer_hello *hello, raft_id id)
 {
     for (uint32_t i = 0; i < hello->found_count; i++) {
         if (hello->found[i].id == id) {
@@ -82,7 +82,7 @@ static const char *reported_address(const struct node *n, raft_id id)
 
     for (uint32_t i = 0; i < m->members_count && !reported[0]; i++) {
         const struct node_peer *peer = known_find(n, m->members[i].id);
-        reported = peer ? address_found(&peer->hello, id) : "";
+        reported = peer ? address_reported_in(&peer->hello, id) : "";
     }
     return reported;
 }
@@ -91,27 +91,27 @@ static const char *answered_address(const struct node *n, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
 
-    return peer ? peer->linked : "";
+    return peer ? peer->link_address : "";
 }
 
 typedef const char *place_address(const struct node *n, raft_id id);
 
 static place_address *const place_table[] = {
     [NODE_PLACE_LISTED] = known_address,
-    [NODE_PLACE_SAID] = said_address,
+    [NODE_PLACE_ADVERTISED] = advertised_address,
     [NODE_PLACE_REPORTED] = reported_address,
     [NODE_PLACE_ANSWERED] = answered_address,
 };
 
 const char *address_to_dial(const struct node *n, raft_id id, const char *listed)
 {
-    const struct node_address *w = where_find(n, id);
+    const struct node_address *w = dial_state_find(n, id);
     const struct node_peer *peer = known_find(n, id);
 
     if (!w || w->place == NODE_PLACE_LISTED) {
         return listed;
     }
-    const char *address = peer && peer->up ? peer->linked : place_table[w->place](n, id);
+    const char *address = peer && peer->up ? peer->link_address : place_table[w->place](n, id);
     return address[0] ? address : listed;
 }
 
@@ -144,17 +144,17 @@ static bool may_have_moved(const struct node *n, raft_id id)
     const struct node_peer *peer = known_find(n, id);
 
     return reported_address(n, id)[0] ||
-           (peer && (peer->met >= peer->lost || peer->heard > peer->lost));
+           (peer && (peer->last_hello_at >= peer->link_lost_at || peer->heard > peer->link_lost_at));
 }
 
 /* Returns true if the member is being dialed at its most likely address: where it last answered, or
  * else its address in the membership. */
-static bool is_likely(const struct node *n, const struct node_address *w)
+static bool dials_likeliest_address(const struct node *n, const struct node_address *w)
 {
     const struct node_peer *peer = known_find(n, w->id);
 
-    return peer && peer->linked[0]
-               ? strcmp(peer->linked, address_to_dial(n, w->id, known_address(n, w->id))) == 0
+    return peer && peer->link_address[0]
+               ? strcmp(peer->link_address, address_to_dial(n, w->id, known_address(n, w->id))) == 0
                : w->place == NODE_PLACE_LISTED;
 }
 
@@ -171,8 +171,8 @@ void address_failed(struct node *n, raft_id id, bool is_unresolved)
     if (!known_address(n, id) || (peer && peer->up)) {
         return;
     }
-    struct node_address *w = where_get(n, id);
-    bool likely = is_likely(n, w);
+    struct node_address *w = dial_state_get(n, id);
+    bool likely = dials_likeliest_address(n, w);
     w->is_unresolved = is_unresolved;
     if (n->now < w->since + (likely ? dial_timeout(n, w) : DIAL_TIMEOUT_MIN_MS) ||
         !may_have_moved(n, id)) {
@@ -199,7 +199,7 @@ const char *node_quorum_advice(const struct node *n, const char *usual)
     }
     for (const struct raft_member *member = m->members; member < m->members + m->members_count;
          member++) {
-        const struct node_address *w = where_find(n, member->id);
+        const struct node_address *w = dial_state_find(n, member->id);
         const struct node_peer *peer = known_find(n, member->id);
 
         if (member->role == RAFT_VOTER && w && w->is_unresolved && !(peer && peer->up)) {
@@ -211,10 +211,10 @@ const char *node_quorum_advice(const struct node *n, const char *usual)
                               : usual;
 }
 
-void address_met(struct node *n, raft_id id)
+void address_peer_restarted(struct node *n, raft_id id)
 {
     if (known_address(n, id)) {
-        struct node_address *w = where_get(n, id);
+        struct node_address *w = dial_state_get(n, id);
         w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
         try_place(n, w, NODE_PLACE_LISTED);
     }
@@ -223,7 +223,7 @@ void address_met(struct node *n, raft_id id)
 void address_lost(struct node *n, raft_id id)
 {
     if (known_address(n, id)) {
-        struct node_address *w = where_get(n, id);
+        struct node_address *w = dial_state_get(n, id);
         w->since = n->now;
         w->timeout_ms = DIAL_TIMEOUT_MIN_MS;
     }
@@ -233,11 +233,11 @@ void address_lost(struct node *n, raft_id id)
 
 /* Returns the address at which this node reaches the member if the membership lists a different
  * one, or else "". */
-static const char *own_found(const struct node *n, const struct raft_member *member)
+static const char *unlisted_link_address(const struct node *n, const struct raft_member *member)
 {
     const struct node_peer *peer = known_find(n, member->id);
 
-    return peer && peer->up && strcmp(peer->linked, member->address) != 0 ? peer->linked : "";
+    return peer && peer->up && strcmp(peer->link_address, member->address) != 0 ? peer->link_address : "";
 }
 
 bool address_works(const struct node *n, const struct raft_member *member)
@@ -246,10 +246,10 @@ bool address_works(const struct node *n, const struct raft_member *member)
 
     return member->id == n->config.raft.id
                ? !reported_address(n, member->id)[0]
-               : peer && peer->up && strcmp(peer->linked, member->address) == 0;
+               : peer && peer->up && strcmp(peer->link_address, member->address) == 0;
 }
 
-static bool is_name(const char *address)
+static bool is_host_name(const char *address)
 {
     return address[0] != '[' && address[strspn(address, "0123456789.:")] != 0;
 }
@@ -259,8 +259,8 @@ static bool is_name(const char *address)
  * each connection, and is correct again once the name server is. */
 static const char *next_address(const struct node *n, const struct raft_member *member)
 {
-    const char *said = said_address(n, member->id);
-    bool drops_name = is_name(member->address) && !is_name(said);
+    const char *said = advertised_address(n, member->id);
+    bool drops_name = is_host_name(member->address) && !is_host_name(said);
 
     return drops_name || strcmp(said, member->address) == 0 ? "" : said;
 }
@@ -271,7 +271,7 @@ static void add_moved_members(const struct node *n, struct peer_hello *hello, bo
 
     for (uint32_t i = 0; i < m->members_count && hello->found_count < PEER_FOUND_MAX; i++) {
         const struct raft_member *member = &m->members[i];
-        const char *address = own_found(n, member);
+        const char *address = unlisted_link_address(n, member);
         if (address[0] && (strcmp(address, next_address(n, member)) == 0) == for_membership) {
             struct peer_moved_member *found = &hello->found[hello->found_count++];
             found->id = member->id;
@@ -292,7 +292,7 @@ uint64_t address_fingerprint(const struct node *n, uint64_t hash)
     const struct raft_membership *m = raft_membership(n->raft);
 
     for (uint32_t i = 0; i < m->members_count; i++) {
-        const char *address = own_found(n, &m->members[i]);
+        const char *address = unlisted_link_address(n, &m->members[i]);
         if (address[0]) {
             hash = hash64(hash64_mix(hash, m->members[i].id), address, strlen(address));
         }
@@ -327,12 +327,12 @@ static bool stays_linked(const struct node *n, const struct node_address *w)
 }
 
 /* Dials each member whose address in the membership has changed at the new address. */
-static void review(struct node *n)
+static void dial_changed_addresses(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
     for (uint32_t i = 0; i < m->members_count && m->index != n->addresses.index; i++) {
-        struct node_address *w = where_get(n, m->members[i].id);
+        struct node_address *w = dial_state_get(n, m->members[i].id);
         uint32_t crc = listed_address_crc(&m->members[i]);
         if (w->listed && w->listed != crc) {
             try_place(n, w, stays_linked(n, w) ? NODE_PLACE_ANSWERED : NODE_PLACE_LISTED);
@@ -348,23 +348,23 @@ static void review(struct node *n)
 /* Returns true if the member `by` reaches `member` at `address`, and not at the one in the
  * membership. A report counts only while our link to `by` is up, because it may be outdated
  * otherwise. */
-static bool finds(const struct node *n, raft_id by, const struct raft_member *member,
+static bool reaches_at(const struct node *n, raft_id by, const struct raft_member *member,
                   const char *address)
 {
     const struct node_peer *peer = known_find(n, by);
-    const char *found = by == n->config.raft.id ? own_found(n, member)
-                        : peer && peer->up      ? address_found(&peer->hello, member->id)
+    const char *found = by == n->config.raft.id ? unlisted_link_address(n, member)
+                        : peer && peer->up      ? address_reported_in(&peer->hello, member->id)
                                                 : "";
 
     return strcmp(found, address) == 0;
 }
 
-static bool all_others_find(const struct node *n, const struct raft_membership *m,
+static bool all_others_reach_at(const struct node *n, const struct raft_membership *m,
                             const struct raft_member *member, const char *address)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (&m->members[i] != member && !membership_is_invitation(&m->members[i].store) &&
-            !finds(n, m->members[i].id, member, address)) {
+            !reaches_at(n, m->members[i].id, member, address)) {
             return false;
         }
     }
@@ -388,14 +388,14 @@ static bool has_moved(const struct node *n, const struct raft_membership *m,
                       const struct raft_member *member, const char *address)
 {
     return address[0] && !membership_is_invitation(&member->store) &&
-           (is_single(m) ? m->index <= n->found.last : all_others_find(n, m, member, address));
+           (is_single(m) ? m->index <= n->view_at_start.last : all_others_reach_at(n, m, member, address));
 }
 
 void address_turn(struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
-    review(n);
+    dial_changed_addresses(n);
     if (!core_may_change(n)) {
         return;
     }

@@ -11,7 +11,7 @@ enum { NODE_ADDRESSES_MAX = RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX };
 
 enum node_place {
     NODE_PLACE_LISTED,   /* in the membership, or else in the configuration */
-    NODE_PLACE_SAID,     /* in the member's own hello */
+    NODE_PLACE_ADVERTISED,     /* in the member's own hello */
     NODE_PLACE_REPORTED,     /* in another member's hello, which reaches it there */
     NODE_PLACE_ANSWERED, /* the address of its last link */
     NODE_PLACES
@@ -38,7 +38,7 @@ struct dial_table {
 const char *address_to_dial(const struct node *n, raft_id id, const char *listed);
 /* Returns to dialing the member's listed address, because a new process of it has sent its
  * hello. */
-void address_met(struct node *n, raft_id id);
+void address_peer_restarted(struct node *n, raft_id id);
 /* Records a failed connection to the member, and switches to its next possible address after a
  * timeout. */
 void address_failed(struct node *n, raft_id id, bool is_unresolved);
@@ -46,7 +46,7 @@ void address_failed(struct node *n, raft_id id, bool is_unresolved);
 void address_lost(struct node *n, raft_id id);
 /* Returns the address at which the sender of this hello reaches the member `id`, or "" if the hello
  * names none. */
-const char *address_found(const struct peer_hello *hello, raft_id id);
+const char *address_reported_in(const struct peer_hello *hello, raft_id id);
 /* Returns true if the member is reached at its address in the membership. */
 bool address_works(const struct node *n, const struct raft_member *member);
 /* Adds to our hello the members that this node reaches at a different address than the membership

@@ -16,7 +16,7 @@
 
 /* ---- Copies of other members ---- */
 
-static uint32_t said_by(const struct peer_hello *hello)
+static uint32_t address_crc(const struct peer_hello *hello)
 {
     return crc32c(0, hello->address, strlen(hello->address));
 }
@@ -53,7 +53,7 @@ void copies_link_up(struct node *n, const struct peer_hello *hello)
     c->edits += at == c->count || c->rows[at].process != hello->process;
     c->count += at == c->count;
     c->rows[at] = (struct original_process){hello->id, hello->store, hello->incarnation, hello->process,
-                                    said_by(hello)};
+                                    address_crc(hello)};
 }
 
 /* Returns the member that has the sender's id and data directory, or NULL. */
@@ -82,7 +82,7 @@ static const struct original_process *displaced_by(const struct node *n, const s
 static bool claims_move(const struct node *n, const struct original_process *o,
                         const struct peer_hello *hello)
 {
-    return said_by(hello) != o->said && strcmp(hello->address, known_address(n, hello->id)) != 0;
+    return address_crc(hello) != o->address_crc && strcmp(hello->address, known_address(n, hello->id)) != 0;
 }
 
 static bool has_missed_a_start(const struct node *n, const struct peer_hello *hello)
@@ -92,7 +92,7 @@ static bool has_missed_a_start(const struct node *n, const struct peer_hello *he
     return o && claims_move(n, o, hello) && hello->incarnation <= o->incarnation;
 }
 
-static bool dials(const struct node *n, raft_id id, const char *listed)
+static bool dials_listed_address(const struct node *n, raft_id id, const char *listed)
 {
     return strcmp(address_to_dial(n, id, listed), listed) == 0;
 }
@@ -100,10 +100,10 @@ static bool dials(const struct node *n, raft_id id, const char *listed)
 /* Returns true if the sender of the hello is at the address `listed`. While we dial another
  * address, the address in its hello has to be believed. That hello makes us dial the listed
  * address. */
-static bool is_at(const struct node *n, const char *listed, const struct peer_hello *hello,
+static bool is_at_listed_address(const struct node *n, const char *listed, const struct peer_hello *hello,
                   const char *reached)
 {
-    return strcmp(!reached[0] && !dials(n, hello->id, listed) ? hello->address : reached, listed) ==
+    return strcmp(!reached[0] && !dials_listed_address(n, hello->id, listed) ? hello->address : reached, listed) ==
            0;
 }
 
@@ -113,7 +113,7 @@ int node_copy_check(const struct node *n, const struct peer_hello *hello, const 
     const struct raft_member *member = member_of(n, hello);
 
     if (!member || !(hello->is_copy || has_missed_a_start(n, hello)) ||
-        is_at(n, member->address, hello, reached)) {
+        is_at_listed_address(n, member->address, hello, reached)) {
         return 0;
     }
     *refusal = (struct peer_refusal){.code = -RD_EINVALID, .is_copy = true};
@@ -149,7 +149,7 @@ void node_peer_mute(struct node *n, raft_id peer)
     const struct peer_hello *hello = node_peer_hello(n, peer);
     const struct original_process *o = hello ? displaced_by(n, hello) : NULL;
 
-    if (o && claims_move(n, o, hello) && dials(n, peer, known_address(n, peer))) {
+    if (o && claims_move(n, o, hello) && dials_listed_address(n, peer, known_address(n, peer))) {
         address_lost(n, peer);
     }
 }
@@ -184,7 +184,7 @@ void copies_heard(struct node *n, raft_id from)
 {
     const struct peer_hello *hello = node_peer_hello(n, from);
 
-    if (hello && known_names_us(n, hello) && !address_found(hello, n->config.raft.id)[0]) {
+    if (hello && known_lists_us(n, hello) && !address_reported_in(hello, n->config.raft.id)[0]) {
         n->copies.confirmed_until = n->now + n->config.raft.election_timeout_ms;
         set_refused_at(&n->copies, 0);
     }
@@ -197,7 +197,7 @@ enum { FORMAT = 1, ROW_BYTES = 4 + sizeof(struct uuid) + 8 + 8 + 4 };
 static_assert(8 + 1 + NODE_ADDRESSES_MAX * ROW_BYTES + 4 <= NODE_COPIES_BYTES_MAX,
               "all rows are read");
 
-static uint32_t sum(const struct node *n, const void *data, size_t size)
+static uint32_t checksum(const struct node *n, const void *data, size_t size)
 {
     return crc32c(crc32c(FORMAT, &n->config.raft.store, sizeof(struct uuid)), data, size);
 }
@@ -219,9 +219,9 @@ void node_save_copies(const struct node *n, struct buf *out)
         buf_put(out, o->store.bytes, sizeof o->store.bytes);
         buf_put_u64(out, o->incarnation);
         buf_put_u64(out, o->process);
-        buf_put_u32(out, o->said);
+        buf_put_u32(out, o->address_crc);
     }
-    buf_put_u32(out, sum(n, out->data + start, out->size - start));
+    buf_put_u32(out, checksum(n, out->data + start, out->size - start));
 }
 
 bool node_restore_copies(struct node *n, const void *data, size_t size)
@@ -237,10 +237,10 @@ bool node_restore_copies(struct node *n, const void *data, size_t size)
         cursor_copy(&c, &o->store, sizeof o->store);
         o->incarnation = cursor_u64(&c);
         o->process = cursor_u64(&c);
-        o->said = cursor_u32(&c);
+        o->address_crc = cursor_u32(&c);
         read.count += row_of(&read, o->id) == read.count;
     }
-    const uint32_t expected = sum(n, data, size - c.left);
+    const uint32_t expected = checksum(n, data, size - c.left);
     const bool is_whole = read.count == count && cursor_u32(&c) == expected && !c.bad;
     /* the edit makes the caller overwrite the bad bytes */
     n->copies = is_whole ? read : (struct copies){.edits = 1};

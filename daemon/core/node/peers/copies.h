@@ -9,7 +9,7 @@ struct original_process { /* the last process of a member that our link has reac
     raft_id id;
     struct uuid store;
     uint64_t incarnation, process;
-    uint32_t said; /* CRC32C of the address in its hello */
+    uint32_t address_crc; /* CRC32C of the address in its hello */
 };
 
 struct copies {

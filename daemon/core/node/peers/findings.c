@@ -48,7 +48,7 @@ static bool is_before(const struct peer_finding *a, const struct peer_finding *b
 
 /* Stores a finding in place of the earlier one with its member and code. The findings are sorted by
  * member and code, so that all members list them in one order. */
-static void put(struct node *n, const struct peer_finding *finding)
+static void insert_finding(struct node *n, const struct peer_finding *finding)
 {
     struct findings *all = &n->findings;
     struct peer_finding *place = find(n, finding->member, finding->code);
@@ -72,7 +72,7 @@ void node_set_finding_on(struct node *n, raft_id member, enum problem_code code,
     if (detail) {
         (void)snprintf(finding.detail, sizeof finding.detail, "%s", detail);
         finding.detail[utf8_cut(detail, sizeof finding.detail - 1)] = 0;
-        put(n, &finding);
+        insert_finding(n, &finding);
     } else if (old) {
         memmove(old, old + 1,
                 (size_t)(n->findings.items + --n->findings.count - old) * sizeof *old);
@@ -86,19 +86,19 @@ void node_set_finding(struct node *n, enum problem_code code, const char *detail
 
 /* Returns true if the finding is still valid. What one member has found on another counts only
  * while the finder leads. */
-static bool counts(const struct node *n, const struct peer_finding *f)
+static bool is_valid_finding(const struct node *n, const struct peer_finding *f)
 {
     return f->member == n->config.raft.id && f->by == f->member
                ? true
                : membership_find(raft_membership(n->raft), f->member) &&
-                     (f->by == f->member || f->by == view_of(n).leader);
+                     (f->by == f->member || f->by == core_view(n).leader);
 }
 
 bool node_has_finding(const struct node *n, raft_id member, enum problem_code code)
 {
     const struct peer_finding *f = find(n, member, code);
 
-    return f && counts(n, f);
+    return f && is_valid_finding(n, f);
 }
 
 const struct peer_finding *node_next_finding(const struct node *n, uint32_t *at)
@@ -106,7 +106,7 @@ const struct peer_finding *node_next_finding(const struct node *n, uint32_t *at)
     while (*at < n->findings.count) {
         const struct peer_finding *f = &n->findings.items[(*at)++];
 
-        if (counts(n, f)) {
+        if (is_valid_finding(n, f)) {
             return f;
         }
     }
@@ -126,10 +126,10 @@ bool findings_take_news(struct node *n)
 struct peer_problems findings_to_report(const struct node *n)
 {
     const raft_id self = n->config.raft.id;
-    const bool leads = view_of(n).state == RAFT_LEADER;
+    const bool leads = core_view(n).state == RAFT_LEADER;
     const bool sends_services =
         leads ||
-        services_may_be_inherited(&n->findings.services, view_of(n).term, (service_time)n->now);
+        services_may_be_inherited(&n->findings.services, core_view(n).term, (service_time)n->now);
     struct peer_finding list[PEER_FINDINGS_MAX];
     uint32_t count = 0;
 
@@ -137,7 +137,7 @@ struct peer_problems findings_to_report(const struct node *n)
         FINDING_EACH(f, n)
         {
             if ((int)problem_table[f->code].severity == severity && count < PEER_FINDINGS_MAX &&
-                counts(n, f) && (leads || (f->member == self && f->by == self))) {
+                is_valid_finding(n, f) && (leads || (f->member == self && f->by == self))) {
                 list[count++] = *f;
             }
         }
@@ -158,7 +158,7 @@ static bool is_replaced_by(const struct node *n, const struct peer_finding *f, r
     return is_report ? f->member != self || f->by != self : f->member == from && f->by == from;
 }
 
-void findings_take(struct node *n, raft_id from, const struct peer_problems *reported, bool is_report)
+void findings_merge(struct node *n, raft_id from, const struct peer_problems *reported, bool is_report)
 {
     const struct blob *list = reported->findings;
     uint32_t kept = 0;
@@ -174,16 +174,16 @@ void findings_take(struct node *n, raft_id from, const struct peer_problems *rep
         const struct peer_finding *f = (const struct peer_finding *)(const void *)list->data + i;
 
         if (is_replaced_by(n, f, from, is_report)) {
-            put(n, f);
+            insert_finding(n, f);
         }
     }
-    if (is_report || view_of(n).state == RAFT_LEADER) {
+    if (is_report || core_view(n).state == RAFT_LEADER) {
         start_times_merge(&n->findings.start_times, reported->start_times, n->now, is_report);
     }
     if (is_report) {
         services_adopt(&n->findings.services, reported->services, (service_time)n->now);
-    } else if (view_of(n).state == RAFT_LEADER) {
-        services_inherit(&n->findings.services, reported->services, view_of(n).term,
+    } else if (core_view(n).state == RAFT_LEADER) {
+        services_inherit(&n->findings.services, reported->services, core_view(n).term,
                          (service_time)n->now);
     }
 }

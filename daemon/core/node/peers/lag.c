@@ -15,7 +15,7 @@ void lag_record(struct node *n, const struct raft_msg *m)
     if (m->type != RAFT_MSG_APPEND && m->type != RAFT_MSG_SNAPSHOT) {
         return;
     }
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     if (m->from != view.leader || m->term != view.term) {
         return;
     }
@@ -40,7 +40,7 @@ void lag_turn(struct node *n)
 {
     struct lag *l = &n->lag;
     mono_ms due = l->since + raft_lag_limit(n->config.raft.election_timeout_ms);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (!self_known_leader(n, n->now) || !self_member(n) || self_reaches_leader(n, &view)) {
         l->unlinked_since = 0;
@@ -63,7 +63,7 @@ bool node_is_cut_off(const struct node *n, mono_ms now)
     const mono_ms since = n->lag.unlinked_since;
 
     return since && self_known_leader(n, now) &&
-           view_of(n).leader_contact >= since + raft_lag_limit(n->config.raft.election_timeout_ms);
+           core_view(n).leader_contact >= since + raft_lag_limit(n->config.raft.election_timeout_ms);
 }
 
 bool node_is_behind(const struct node *n, mono_ms now)
@@ -71,6 +71,6 @@ bool node_is_behind(const struct node *n, mono_ms now)
     if (!n->lag.is_long) {
         return false;
     }
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     return view.leader && now < view.leader_contact + n->config.raft.election_timeout_ms;
 }

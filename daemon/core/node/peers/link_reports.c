@@ -2,7 +2,7 @@
 
 #include "core/node/internal.h"
 
-static uint32_t place_of(const struct link_reports *all, raft_id id)
+static uint32_t index_of(const struct link_reports *all, raft_id id)
 {
     uint32_t i = 0;
 
@@ -19,7 +19,7 @@ static struct link_report *row_of(struct node *n, raft_id id)
     const struct raft_membership *m = raft_membership(n->raft);
     struct link_reports *all = &n->link_reports;
     const struct raft_member *member = membership_find(m, id);
-    uint32_t at = place_of(all, id);
+    uint32_t at = index_of(all, id);
 
     if (!member) {
         return NULL;
@@ -39,13 +39,13 @@ struct peer_links link_reports_of(const struct node *n, raft_id id)
 {
     const struct raft_member *member = membership_find(raft_membership(n->raft), id);
     const struct link_reports *all = &n->link_reports;
-    const uint32_t at = place_of(all, id);
+    const uint32_t at = index_of(all, id);
     const bool is_reported = member && at < all->count && all->rows[at].session == member->session;
 
     return is_reported ? all->rows[at].links : (struct peer_links){0};
 }
 
-void link_reports_take(struct node *n, raft_id id, const struct peer_links *links)
+void link_reports_store(struct node *n, raft_id id, const struct peer_links *links)
 {
     struct link_report *row = row_of(n, id);
 
@@ -57,7 +57,7 @@ void link_reports_take(struct node *n, raft_id id, const struct peer_links *link
 
 /* ---- The links of this node ---- */
 
-bool link_reports_say(const struct node *n, raft_id from, raft_id to, bool is_up)
+bool link_reports_confirm(const struct node *n, raft_id from, raft_id to, bool is_up)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const struct raft_member *member = membership_find(m, to);
@@ -101,7 +101,7 @@ static bool is_needed(const struct node *n, const struct raft_member *other)
 
 /* Returns true if the link to the member has been missing for raft_lag_limit(), and updates its
  * start time. Time in which the member was down does not count. */
-static bool has_lasted(struct node *n, const struct peer_progress *reported, raft_id id)
+static bool is_long_missing(struct node *n, const struct peer_progress *reported, raft_id id)
 {
     struct link_report *row = row_of(n, id);
 
@@ -124,11 +124,11 @@ struct peer_links link_reports_own(struct node *n, const struct peer_progress *r
         const struct node_peer *peer = known_find(n, id);
 
         if (is_needed(n, &m->members[i]) && !(peer && peer->up)) {
-            links.lasting |= (uint32_t)has_lasted(n, reported, id) << links.count;
+            links.lasting |= (uint32_t)is_long_missing(n, reported, id) << links.count;
             links.ids[links.count++] = id;
         }
     }
-    link_reports_take(n, n->config.raft.id, &links);
+    link_reports_store(n, n->config.raft.id, &links);
     return links;
 }
 
@@ -146,8 +146,8 @@ static void add_row(const struct raft_membership *m, const struct peer_links *li
             lacks = links->ids[i] == m->members[to].id;
             lasts = lacks && links->lasting >> i & 1;
         }
-        out->lacks[MESH_NOW][from] |= (uint32_t)lacks << to;
-        out->lacks[MESH_LASTING][from] |= (uint32_t)lasts << to;
+        out->missing_links[MESH_NOW][from] |= (uint32_t)lacks << to;
+        out->missing_links[MESH_LASTING][from] |= (uint32_t)lasts << to;
     }
 }
 
@@ -169,13 +169,13 @@ static void mesh_as_reported(const struct node *n, struct mesh *out)
 void link_reports_mesh(const struct node *n, struct mesh *out)
 {
     const struct raft_membership *m = raft_membership(n->raft);
-    const raft_id leader = view_of(n).leader;
+    const raft_id leader = core_view(n).leader;
 
     mesh_as_reported(n, out);
     for (uint32_t at = 0; at < m->members_count; at++) {
         for (uint32_t age = 0; out->ids[at] == leader && age < MESH_AGES; age++) {
             for (uint32_t other = 0; other < m->members_count; other++) {
-                out->lacks[age][other] &= other == at ? 0 : ~(1U << at);
+                out->missing_links[age][other] &= other == at ? 0 : ~(1U << at);
             }
         }
     }
@@ -183,7 +183,7 @@ void link_reports_mesh(const struct node *n, struct mesh *out)
 
 void link_reports_turn(struct node *n)
 {
-    const raft_index index = view_of(n).state == RAFT_LEADER ? raft_membership(n->raft)->index : 0;
+    const raft_index index = core_view(n).state == RAFT_LEADER ? raft_membership(n->raft)->index : 0;
     struct mesh mesh;
 
     if (index && index != n->link_reports.core_mesh_index) {
@@ -197,12 +197,12 @@ void link_reports_turn(struct node *n)
 
 /* Returns true if the member is silent because a link between it and this leader is missing.
  * Silence alone is not enough, because a frozen process is silent while all its links stay up. */
-static bool is_stranded(const struct node *n, const struct mesh *reported, raft_id id)
+static bool is_cut_off_from_leader(const struct node *n, const struct mesh *reported, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
 
     return contact_silent_ms(n, id, n->now) &&
-           (!(peer && peer->up) || mesh_lacks(reported, MESH_LASTING, id, n->config.raft.id));
+           (!(peer && peer->up) || mesh_lacks_link(reported, MESH_LASTING, id, n->config.raft.id));
 }
 
 /* Compares the voter's links with this leader's. The last report of a cut-off member is old, so
@@ -220,9 +220,9 @@ struct link_gain link_reports_gain(const struct node *n, raft_id voter)
         if (id == n->config.raft.id || membership_is_invitation(&m->members[i].store)) {
             continue;
         }
-        const bool is_lost = is_stranded(n, &reported, id);
-        const bool is_linked = !mesh_lacks(&reported, MESH_NOW, voter, id) &&
-                               !mesh_lacks(&reported, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
+        const bool is_lost = is_cut_off_from_leader(n, &reported, id);
+        const bool is_linked = !mesh_lacks_link(&reported, MESH_NOW, voter, id) &&
+                               !mesh_lacks_link(&reported, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
         if (!is_lost && !is_linked) {
             return (struct link_gain){.loses_one = true};
         }

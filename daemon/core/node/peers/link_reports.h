@@ -29,11 +29,11 @@ struct link_gain {
 /* Returns this node's missing links, for its request to the leader. The last argument is the
  * leader's last report, or NULL. */
 struct peer_links link_reports_own(struct node *n, const struct peer_progress *reported);
-void link_reports_take(struct node *n, raft_id id, const struct peer_links *links);
+void link_reports_store(struct node *n, raft_id id, const struct peer_links *links);
 struct peer_links link_reports_of(const struct node *n, raft_id id);
 /* Returns true if the member `from` has reported its link to `to` as up (if `is_up`) or as down (if
  * not). */
-bool link_reports_say(const struct node *n, raft_id from, raft_id to, bool is_up);
+bool link_reports_confirm(const struct node *n, raft_id from, raft_id to, bool is_up);
 void link_reports_up(struct node *n, raft_id id);
 /* On the leader, passes changes of the missing links to the consensus core. It runs after all
  * changes of the membership. */

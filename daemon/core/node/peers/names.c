@@ -17,7 +17,7 @@ static bool belongs_to(const struct member_name *row, const struct raft_member *
 }
 
 /* Returns the position of the member's row, or t->count if it has none. */
-static uint32_t place_of(const struct name_table *t, const struct raft_member *member)
+static uint32_t index_of(const struct name_table *t, const struct raft_member *member)
 {
     uint32_t i = 0;
 
@@ -29,7 +29,7 @@ static uint32_t place_of(const struct name_table *t, const struct raft_member *m
 
 static const struct peer_name *name_of(const struct name_table *t, const struct raft_member *member)
 {
-    uint32_t at = place_of(t, member);
+    uint32_t at = index_of(t, member);
 
     return at < t->count ? &t->rows[at].name : NULL;
 }
@@ -88,14 +88,14 @@ static bool is_same_name(const struct peer_name *a, const struct peer_name *b)
            a->site.edition == b->site.edition && strcmp(a->site.text, b->site.text) == 0;
 }
 
-static void enter(struct node *n, const struct raft_member *member, struct peer_name name)
+static void store_name(struct node *n, const struct raft_member *member, struct peer_name name)
 {
     struct name_table *t = &n->names;
 
-    if (name.text[0] && place_of(t, member) == NAMES_MAX) {
+    if (name.text[0] && index_of(t, member) == NAMES_MAX) {
         forget_earliest_removed(n);
     }
-    uint32_t at = place_of(t, member);
+    uint32_t at = index_of(t, member);
     struct member_name *row = &t->rows[at];
 
     if (!name.text[0] || at == NAMES_MAX || (at < t->count && is_same_name(&row->name, &name))) {
@@ -120,7 +120,7 @@ static void keep_invited_names(struct node *n)
         if (member && membership_is_invitation(&row->store) && !name_of(&n->names, member) &&
             !membership_is_invitation(&member->store) &&
             !membership_tombstone(m, row->id, &row->store)) {
-            enter(n, member, row->name);
+            store_name(n, member, row->name);
         }
     }
 }
@@ -159,7 +159,7 @@ static bool is_newer(const struct name_table *t, const struct raft_member *membe
            (name->incarnation == known->incarnation && name->site.edition > known->site.edition);
 }
 
-static void learn_from_others(struct node *n, const struct raft_member *member,
+static void learn_name_from_others(struct node *n, const struct raft_member *member,
                               const struct uuid *cluster)
 {
     for (uint32_t i = 0; i < n->known.count; i++) {
@@ -169,12 +169,12 @@ static void learn_from_others(struct node *n, const struct raft_member *member,
         if (b && uuid_equal(&hello->cluster, cluster) && trust_peer(n, hello->id) &&
             belongs_to(&(struct member_name){b->id, b->store, b->name}, member) &&
             is_newer(&n->names, member, &b->name)) {
-            enter(n, member, b->name);
+            store_name(n, member, b->name);
         }
     }
 }
 
-static void learn(struct node *n, const struct raft_member *member, const struct uuid *cluster)
+static void learn_name(struct node *n, const struct raft_member *member, const struct uuid *cluster)
 {
     const struct node_peer *peer = peer_of(n, member);
 
@@ -183,11 +183,11 @@ static void learn(struct node *n, const struct raft_member *member, const struct
         const struct peer_name name = own_name(hello->incarnation, hello->name, hello->site);
 
         if (peer->up || is_newer(&n->names, member, &name)) {
-            enter(n, member, name);
+            store_name(n, member, name);
         }
     }
     if (!peer || !peer->up) {
-        learn_from_others(n, member, cluster);
+        learn_name_from_others(n, member, cluster);
     }
 }
 
@@ -204,10 +204,10 @@ void names_turn(struct node *n)
     n->names.reviewed = hash;
     keep_invited_names(n);
     forget_strangers(n);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (m->members[i].id != n->config.raft.id) {
-            learn(n, &m->members[i], &view.cluster);
+            learn_name(n, &m->members[i], &view.cluster);
         }
     }
 }
@@ -218,7 +218,7 @@ void names_record_invitation(struct node *n, const struct peer_change *change)
 
     if (change->kind == PEER_CHANGE_INVITE && member && membership_is_invitation(&member->store) &&
         units_same_address(member->address, change->address) && !name_of(&n->names, member)) {
-        enter(n, member, own_name(0, change->name, (struct peer_site){0}));
+        store_name(n, member, own_name(0, change->name, (struct peer_site){0}));
         n->out.hello_first = true;
     }
 }
@@ -277,7 +277,7 @@ const char *node_member_name(const struct node *n, raft_id id)
     return peer ? peer->hello.name : former_name(n, id);
 }
 
-bool node_has_namesake(const struct node *n, raft_id id)
+bool node_name_is_ambiguous(const struct node *n, raft_id id)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const char *name = node_member_name(n, id);
@@ -292,7 +292,7 @@ bool node_has_namesake(const struct node *n, raft_id id)
 
 struct human_label node_label(const struct node *n, raft_id id)
 {
-    return human_member(id, node_member_name(n, id), node_has_namesake(n, id));
+    return human_member(id, node_member_name(n, id), node_name_is_ambiguous(n, id));
 }
 
 struct node_short_label node_short_label(const struct node *n, raft_id id)
@@ -347,7 +347,7 @@ static uint32_t members_named(const struct node *n, const char *name, raft_id *i
     return count;
 }
 
-static uint32_t members_meant(const struct node *n, const char *word, raft_id *ids)
+static uint32_t members_matching(const struct node *n, const char *word, raft_id *ids)
 {
     const struct raft_membership *m = raft_membership(n->raft);
     const uint32_t named = members_named(n, word, ids);
@@ -365,13 +365,13 @@ raft_id node_member_named(const struct node *n, const char *name)
 {
     raft_id ids[RAFT_MEMBERS_MAX];
 
-    return members_meant(n, name, ids) == 1 ? ids[0] : 0;
+    return members_matching(n, name, ids) == 1 ? ids[0] : 0;
 }
 
 int node_name_refusal(const struct node *n, const char *name, char why[NODE_MESSAGE_SIZE])
 {
     raft_id ids[RAFT_MEMBERS_MAX];
-    uint32_t count = members_meant(n, name, ids);
+    uint32_t count = members_matching(n, name, ids);
 
     if (count > 1) {
         (void)snprintf(why, NODE_MESSAGE_SIZE,
@@ -398,7 +398,7 @@ enum { LEARN_TIMEOUTS = 2 }; /* election timeouts for which a new leader waits f
 
 /* Returns the member that already has the invitation's name, or the invited id itself if it was
  * invited under another name. Returns 0 if there is no conflict. */
-static raft_id rival_of(const struct node *n, const struct peer_change *change)
+static raft_id conflicting_member(const struct node *n, const struct peer_change *change)
 {
     const struct raft_member *own = membership_find(raft_membership(n->raft), change->id);
     const struct peer_name *name = name_of(&n->names, own);
@@ -421,7 +421,7 @@ int names_check_change(const struct node *n, const struct peer_change *change,
     if (change->kind != PEER_CHANGE_INVITE || !change->name[0]) {
         return 0;
     }
-    raft_id rival = rival_of(n, change);
+    raft_id rival = conflicting_member(n, change);
     if (!rival) {
         mono_ms until = n->led_since + LEARN_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
         return n->now < until && members_named(n, "", ids) ? -RD_ENOT_READY : 0;
@@ -442,9 +442,9 @@ enum { SITE_BYTES_MAX = 4 + 1 + PEER_NAME_SIZE - 1 };
 static_assert(1 + NAMES_MAX * ROW_BYTES_MAX + 4 + 1 + 4 <= NODE_NAMES_BYTES_MAX,
               "all rows are read");
 
-static uint32_t sum(const struct node *n, const void *data, size_t size)
+static uint32_t checksum(const struct node *n, const void *data, size_t size)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     return crc32c(crc32c(FORMAT, &view.cluster, sizeof view.cluster), data, size);
 }
@@ -471,7 +471,7 @@ static void save_sites(const struct node *n, size_t start, struct buf *out)
         buf_put_str(out, site->text);
         out->data[count_at]++;
     }
-    buf_put_u32(out, sum(n, out->data + start, out->size - start));
+    buf_put_u32(out, checksum(n, out->data + start, out->size - start));
 }
 
 void node_save_names(const struct node *n, struct buf *out)
@@ -491,7 +491,7 @@ void node_save_names(const struct node *n, struct buf *out)
         buf_put_str(out, row->name.text);
         has_sites |= row->name.site.edition != 0;
     }
-    buf_put_u32(out, sum(n, out->data + start, out->size - start));
+    buf_put_u32(out, checksum(n, out->data + start, out->size - start));
     if (has_sites) {
         save_sites(n, start, out);
     }
@@ -534,7 +534,7 @@ static void restore_sites(struct node *n, struct cursor *c, const void *data, si
         sites[i].edition = cursor_u32(c);
         is_whole = read_text(c, sites[i].text);
     }
-    const uint32_t expected = sum(n, data, size - c->left);
+    const uint32_t expected = checksum(n, data, size - c->left);
     is_whole = is_whole && cursor_u32(c) == expected && !c->bad;
     for (uint32_t i = 0; is_whole && i < count; i++) {
         n->names.rows[i].name.site = sites[i];
@@ -550,7 +550,7 @@ bool node_restore_names(struct node *n, const void *data, size_t size)
     for (uint32_t i = 0; is_whole && i < count; i++) {
         is_whole = read_row(&c, &n->names.rows[i]);
     }
-    uint32_t expected = sum(n, data, size - c.left);
+    uint32_t expected = checksum(n, data, size - c.left);
     is_whole = is_whole && cursor_u32(&c) == expected && !c.bad;
     n->names.count = is_whole ? count : 0;
     n->names.edits += !is_whole; /* the edit makes the caller overwrite the bad bytes */

@@ -16,7 +16,7 @@
 
 /* ---- Remembering promises of others ---- */
 
-bool promises_is_late(const struct node *n, raft_id from, const struct peer_msg *msg)
+bool promises_is_from_old_process(const struct node *n, raft_id from, const struct peer_msg *msg)
 {
     const struct node_peer *peer = known_find(n, from);
 
@@ -60,16 +60,16 @@ void promises_record(struct node *n, const struct raft_msg *m)
 {
     struct node_peer *peer = known_find(n, m->from);
     raft_index index = durable_index(m);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
-    if (!peer || !has_durable_term(m) || m->term < peer->seen.term || !uuid_is_set(&view.cluster) ||
+    if (!peer || !has_durable_term(m) || m->term < peer->promises.term || !uuid_is_set(&view.cluster) ||
         !uuid_equal(&m->cluster, &view.cluster) || m->to != n->config.raft.id) {
         return;
     }
     if (m->type != RAFT_MSG_APPEND && index > view.last) {
         index = 0; /* ignore it: we have not sent that entry */
     }
-    struct peer_promises *seen = &peer->seen;
+    struct peer_promises *seen = &peer->promises;
     if (m->term > seen->term) {
         *seen = (struct peer_promises){.term = m->term};
     }
@@ -80,12 +80,12 @@ void promises_record(struct node *n, const struct raft_msg *m)
     seen->voted = seen->voted || (m->type == RAFT_MSG_VOTE_REPLY && !m->reject);
 }
 
-void promises_meet(struct node *n, struct node_peer *peer, const struct peer_hello *hello)
+void promises_peer_restarted(struct node *n, struct node_peer *peer, const struct peer_hello *hello)
 {
     if (peer->hello.id != hello->id || !uuid_equal(&peer->hello.store, &hello->store)) {
-        peer->seen = (struct peer_promises){0};
-    } else if (peer->seen.term > 0) {
-        n->promises.met++;
+        peer->promises = (struct peer_promises){0};
+    } else if (peer->promises.term > 0) {
+        n->promises.restarts_seen++;
         n->out.hello_first = true;
     }
 }
@@ -95,13 +95,13 @@ void promises_fill_binding(const struct node *n, struct peer_binding *binding)
     const struct node_peer *peer = known_find(n, binding->id);
 
     if (peer && uuid_equal(&peer->hello.store, &binding->store)) {
-        binding->seen = peer->seen;
+        binding->promises = peer->promises;
     }
 }
 
 /* ---- Checking this node's own promises ---- */
 
-static bool is_lost(const struct raft_view *found, const struct peer_promises *seen, raft_id by)
+static bool promise_was_lost(const struct raft_view *found, const struct peer_promises *seen, raft_id by)
 {
     if (found->term != seen->term) {
         return found->term < seen->term;
@@ -111,8 +111,8 @@ static bool is_lost(const struct raft_view *found, const struct peer_promises *s
 }
 
 /* Returns true if the remembered promises are further ahead than any store can be. Then the other
- * node's memory is wrong, and not our data (raft_believes()). */
-static bool is_absurd(const struct raft_view *found, const struct peer_promises *seen)
+ * node's memory is wrong, and not our data (raft_msg_is_plausible()). */
+static bool is_implausible(const struct raft_view *found, const struct peer_promises *seen)
 {
     return seen->term > found->term + RAFT_AHEAD_MAX ||
            seen->log_term > found->term + RAFT_AHEAD_MAX ||
@@ -120,9 +120,9 @@ static bool is_absurd(const struct raft_view *found, const struct peer_promises 
 }
 
 /* Returns true if the sender is in our cluster, or in a cluster that this node would join now. */
-static bool is_of_ours(const struct node *n, const struct peer_hello *hello)
+static bool is_in_our_cluster(const struct node *n, const struct peer_hello *hello)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     bool is_free = !uuid_is_set(&view.cluster) || view.term == 0;
     return uuid_is_set(&hello->cluster) && (is_free || uuid_equal(&view.cluster, &hello->cluster));
@@ -131,12 +131,12 @@ static bool is_of_ours(const struct node *n, const struct peer_hello *hello)
 void promises_check_own(struct node *n, const struct peer_hello *hello)
 {
     const struct peer_binding *ours = known_binding(hello, n->config.raft.id);
-    const struct raft_view *found = &n->found;
+    const struct raft_view *found = &n->view_at_start;
     char why[NODE_FATAL_SIZE];
 
-    if (!ours || !uuid_equal(&ours->store, &n->config.raft.store) || !is_of_ours(n, hello) ||
-        ours->seen.process == n->config.process || is_absurd(found, &ours->seen) ||
-        !is_lost(found, &ours->seen, hello->id)) {
+    if (!ours || !uuid_equal(&ours->store, &n->config.raft.store) || !is_in_our_cluster(n, hello) ||
+        ours->promises.process == n->config.process || is_implausible(found, &ours->promises) ||
+        !promise_was_lost(found, &ours->promises, hello->id)) {
         return;
     }
     (void)snprintf(why, sizeof why,
@@ -149,7 +149,7 @@ void promises_check_own(struct node *n, const struct peer_hello *hello)
                    "a new one (raftctl replace-server, or remove-server and "
                    "add-server). If all members have gone back, as to snapshots of virtual "
                    "machines, replace none: see " NODE_RECOVERY_PAGE,
-                   hello->id, ours->seen.term, ours->seen.voted ? ", voting for it" : "",
-                   ours->seen.index, found->term, found->vote, found->last, found->last_term);
+                   hello->id, ours->promises.term, ours->promises.voted ? ", voting for it" : "",
+                   ours->promises.index, found->term, found->vote, found->last, found->last_term);
     output_fail(n, -RD_ECORRUPT, why);
 }

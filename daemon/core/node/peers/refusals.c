@@ -19,7 +19,7 @@ static struct node_refusal *find(const struct node *n, raft_id peer)
  * which only members know, and members are trusted. */
 static bool proves_removal(const struct node *n, const struct peer_refusal *refusal)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     return refusal->code == -RD_EREMOVED && uuid_is_set(&view.cluster) &&
            uuid_equal(&refusal->cluster, &view.cluster);
@@ -31,7 +31,7 @@ static bool proves_removal(const struct node *n, const struct peer_refusal *refu
  * is silent, the next refusal counts. */
 static bool has_other_live_leader(const struct node *n, raft_id refuser)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     return view.leader != 0 && view.leader != refuser &&
            n->now < view.leader_contact + n->config.raft.election_timeout_ms;
@@ -59,7 +59,7 @@ static bool is_split(const struct node *n)
     return membership_find(raft_membership(n->raft), refusals_survivor(n, n->now)) != NULL;
 }
 
-bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal)
+bool refusals_accept_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal)
 {
     if (!proves_removal(n, refusal) || has_other_live_leader(n, peer) || is_split(n)) {
         return false;
@@ -203,7 +203,7 @@ static const char *address_of(const struct node *n, raft_id id)
 }
 
 /* Returns the oldest refusal, or NULL. A member ignores refusals from non-members. */
-static const struct node_refusal *oldest(const struct node *n)
+static const struct node_refusal *oldest_refusal(const struct node *n)
 {
     const struct raft_membership *m = raft_membership(n->raft);
 
@@ -217,7 +217,7 @@ static const struct node_refusal *oldest(const struct node *n)
 
 bool refusals_reason(const struct node *n, const char *before, char *text, size_t size)
 {
-    const struct node_refusal *r = oldest(n);
+    const struct node_refusal *r = oldest_refusal(n);
 
     if (!r) {
         return false;
@@ -244,7 +244,7 @@ void refusals_record_conflict(const struct node *n, struct cluster_conflict *c, 
     c->until = n->now + GRACE_MS + 2 * (mono_ms)n->config.raft.election_timeout_ms;
 }
 
-void node_called(struct node *n, const char *host)
+void node_dialed_by_stranger(struct node *n, const char *host)
 {
     struct foreign_dials *c = &n->refusals.calls;
 
@@ -254,7 +254,7 @@ void node_called(struct node *n, const char *host)
     (void)snprintf(c->host, sizeof c->host, "%s", host);
 }
 
-const char *refusals_caller(const struct node *n, mono_ms now)
+const char *refusals_dialing_host(const struct node *n, mono_ms now)
 {
     return now < n->refusals.calls.until ? n->refusals.calls.host : NULL;
 }
@@ -273,7 +273,7 @@ static bool has_displaced_member(const struct node *n, mono_ms now)
             return false;
         }
     }
-    return refusals_caller(n, now) && c->last >= c->first + 2 * (mono_ms)PEER_CALL_MS;
+    return refusals_dialing_host(n, now) && c->last >= c->first + 2 * (mono_ms)PEER_CALL_MS;
 }
 
 raft_id refusals_survivor(const struct node *n, mono_ms now)
@@ -311,7 +311,7 @@ static const char *survivor_text(const struct node *n, raft_id id)
 
 bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, size_t size)
 {
-    const struct cluster_conflict *estranged = &n->refusals.estranged;
+    const struct cluster_conflict *estranged = &n->refusals.foreign_member;
     raft_id survivor = any_survivor(n, now);
     size_t used = strlen(text);
     const char *before = used ? "; " : "";
@@ -333,7 +333,7 @@ bool refusals_append_conflict(const struct node *n, mono_ms now, char *text, siz
                        "this is unproven, but %s keeps calling this host as a member of another "
                        "cluster would. If raftd runs there, stop the clients, and keep one of the "
                        "two: see " NODE_RECOVERY_PAGE,
-                       before, refusals_caller(n, now));
+                       before, refusals_dialing_host(n, now));
     } else {
         return false;
     }

@@ -44,7 +44,7 @@ struct refusals {
     /* a node that dials this one as a member of an earlier cluster, or that `recover` has split
      * from ours */
     struct cluster_conflict survivor;
-    struct cluster_conflict estranged; /* a member at whose address another cluster answers */
+    struct cluster_conflict foreign_member; /* a member at whose address another cluster answers */
     struct foreign_dials calls;
     struct failed_dial *dials;
     uint32_t dials_count, dials_capacity;
@@ -64,7 +64,7 @@ mono_ms refusals_record_removal_proof(struct node *n, const struct peer_refusal 
 bool refusals_is_lost_to(const struct node *n, raft_id peer);
 /* Records this node's removal and returns true, if the refusal proves it and no leader says
  * otherwise. */
-bool refusals_take_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal);
+bool refusals_accept_removal(struct node *n, raft_id peer, const struct peer_refusal *refusal);
 /* Forgets the peer's refusal and failed dial, because it accepts this node again. */
 void refusals_forget(struct node *n, raft_id peer);
 /* Returns advice to append to the text from refusals_why(), or "". */
@@ -81,7 +81,7 @@ bool refusals_reason(const struct node *n, const char *before, char *text, size_
  * dials stop. */
 void refusals_record_conflict(const struct node *n, struct cluster_conflict *c, raft_id peer);
 /* Returns the host from which a member of another cluster has just dialed, or NULL. */
-const char *refusals_caller(const struct node *n, mono_ms now);
+const char *refusals_dialing_host(const struct node *n, mono_ms now);
 /* Returns the node of a second cluster with which this node has recently had contact, or 0. */
 raft_id refusals_survivor(const struct node *n, mono_ms now);
 /* Appends a warning about two clusters to `text`. Returns false if there is no contact with another

@@ -31,14 +31,14 @@ bool self_is_removed_in(const struct node *n, const struct raft_membership *m)
 
 bool node_is_removed(const struct node *n)
 {
-    return view_of(n).removed || self_is_removed_in(n, raft_membership_committed(n->raft));
+    return core_view(n).removed || self_is_removed_in(n, raft_membership_committed(n->raft));
 }
 
 /* Returns true if this node is waiting for its first entries. A node that has lost its data looks
  * the same, until a member refuses it. */
 bool node_awaits_entries(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (n->refusals.count || self_member(n) || node_is_removed(n)) {
         return false;
@@ -49,7 +49,7 @@ bool node_awaits_entries(const struct node *n)
 
 raft_id self_known_leader(const struct node *n, mono_ms now)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (!view.leader_committed || node_is_removed(n)) {
         return 0;

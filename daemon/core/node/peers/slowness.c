@@ -12,7 +12,7 @@ void slowness_record_reply(struct node *n, const struct raft_msg *m)
     bool is_answer = m->type == RAFT_MSG_APPEND_REPLY || m->type == RAFT_MSG_PRE_VOTE_REPLY ||
                      m->type == RAFT_MSG_VOTE_REPLY;
 
-    if (!peer || !is_answer || !raft_has_asked(n->raft, m) || m->stamp > n->now) {
+    if (!peer || !is_answer || !raft_is_reply_to_us(n->raft, m) || m->stamp > n->now) {
         return;
     }
     struct slowness *s = &peer->slowness;
@@ -90,7 +90,7 @@ bool slowness_of_votes(const struct node *n, mono_ms now, char *text, size_t siz
 {
     uint32_t timeout_ms = n->config.raft.election_timeout_ms;
     uint64_t ms = majority_ms(n, true, now);
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     if (!view.votes_are_slow || ms == UINT64_MAX) {
         return false;

@@ -4,11 +4,11 @@
  * dropped. */
 #include "core/node/internal.h"
 
-enum { ADRIFT_TIMEOUTS = 4 }; /* longer than an election takes */
+enum { LEADERLESS_TIMEOUTS = 4 }; /* longer than an election takes */
 
 static mono_ms leaderless_timeout(const struct node *n)
 {
-    return ADRIFT_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
+    return LEADERLESS_TIMEOUTS * (mono_ms)n->config.raft.election_timeout_ms;
 }
 
 /* Returns true if this node's log ends before its own addition, so that a removal in that log may
@@ -27,9 +27,9 @@ static bool has_left(const struct node *n, raft_id id)
 
 /* Returns true if this node has been without a leader for so long that the members it knows may all
  * be gone. */
-static bool is_adrift(const struct node *n)
+static bool is_long_leaderless(const struct node *n)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     mono_ms last = mono_later(n->started, mono_later(view.leader_contact, n->led_at));
     return view.state != RAFT_LEADER &&
@@ -37,7 +37,7 @@ static bool is_adrift(const struct node *n)
 }
 
 /* Returns true if a client of this node is adding the node `id`. */
-static bool is_asked_for(const struct node *n, raft_id id)
+static bool is_being_added(const struct node *n, raft_id id)
 {
     for (uint32_t i = 0; i < n->changes.count; i++) {
         const struct peer_change *change = &n->changes.slots[i].change;
@@ -50,7 +50,7 @@ static bool is_asked_for(const struct node *n, raft_id id)
 
 /* Returns true if this voter is known to have no membership later than `m`. A silent voter does not
  * count, because its hello may be out of date even if its link is up. */
-static bool is_still_at(const struct node *n, const struct raft_member *voter,
+static bool has_no_later_membership(const struct node *n, const struct raft_member *voter,
                         const struct raft_membership *m)
 {
     if (voter->id == n->config.raft.id) {
@@ -71,7 +71,7 @@ static bool has_missed_no_change(const struct node *n)
 
     for (const struct raft_member *each = m->members; each < m->members + m->members_count;
          each++) {
-        count += each->role == RAFT_VOTER && is_still_at(n, each, m);
+        count += each->role == RAFT_VOTER && has_no_later_membership(n, each, m);
     }
     return count > membership_voters(m) / 2;
 }
@@ -84,8 +84,8 @@ static bool claims_addition(const struct node *n, raft_id id)
 {
     const struct peer_hello *hello = node_peer_hello(n, id);
 
-    return hello && known_is_member(n, hello) && known_names_us(n, hello) &&
-           hello->session > view_of(n).commit && !has_missed_no_change(n);
+    return hello && known_is_member(n, hello) && known_lists_us(n, hello) &&
+           hello->session > core_view(n).commit && !has_missed_no_change(n);
 }
 
 /* Returns true if a removed node seems to be rejoining. With TLS, a client of this node has to be
@@ -93,22 +93,22 @@ static bool claims_addition(const struct node *n, raft_id id)
  * a member's id. */
 static bool is_added_again(const struct node *n, raft_id id)
 {
-    return n->config.has_no_tls ? claims_addition(n, id) : is_asked_for(n, id);
+    return n->config.has_no_tls ? claims_addition(n, id) : is_being_added(n, id);
 }
 
 /* Returns true if the peer is trusted without another member vouching for it. Only its id is
  * compared, because a certificate proves no more than that. */
-static bool counts_by_itself(const struct node *n, raft_id id)
+static bool is_trusted_directly(const struct node *n, raft_id id)
 {
     return membership_find(raft_membership(n->raft), id) ||
-           (is_adrift(n) && (!has_left(n, id) || is_added_again(n, id)));
+           (is_long_leaderless(n) && (!has_left(n, id) || is_added_again(n, id)));
 }
 
 /* Returns true if this peer is the leader that we follow. It is trusted because the entry that
  * added it may arrive only with a long snapshot. */
-static bool is_followed(const struct node *n, const struct node_peer *peer)
+static bool is_our_leader(const struct node *n, const struct node_peer *peer)
 {
-    return view_of(n).leader == peer->hello.id && peer->heard != 0;
+    return core_view(n).leader == peer->hello.id && peer->heard != 0;
 }
 
 static bool is_vouched_for(const struct node *n, const struct peer_hello *hello)
@@ -119,7 +119,7 @@ static bool is_vouched_for(const struct node *n, const struct peer_hello *hello)
 
         if (listed && uuid_equal(&listed->store, &hello->store) &&
             uuid_equal(&by->cluster, &hello->cluster) &&
-            (counts_by_itself(n, by->id) || is_followed(n, &n->known.items[i]))) {
+            (is_trusted_directly(n, by->id) || is_our_leader(n, &n->known.items[i]))) {
             return true;
         }
     }
@@ -135,20 +135,20 @@ static bool is_being_removed(const struct node *n, const struct peer_hello *hell
 
 bool trust_peer(const struct node *n, raft_id id)
 {
-    if (counts_by_itself(n, id)) {
+    if (is_trusted_directly(n, id)) {
         return true;
     }
     const struct node_peer *peer = known_find(n, id);
-    return peer && (is_being_removed(n, &peer->hello) || is_followed(n, peer) ||
+    return peer && (is_being_removed(n, &peer->hello) || is_our_leader(n, peer) ||
                     is_vouched_for(n, &peer->hello));
 }
 
 /* Also believes an unknown peer while this node has known no leader, or leads alone. An older copy
  * of a data directory lacks the members that were added since, and must be detected before it takes
  * part. A false memory only stops the process. */
-bool trust_memory(const struct node *n, raft_id id)
+bool trust_peer_memory(const struct node *n, raft_id id)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     bool is_alone = (!view.leader_contact && !n->led_at) ||
                     (view.state == RAFT_LEADER && membership_voters(raft_membership(n->raft)) == 1);
@@ -160,7 +160,7 @@ raft_id trust_ignored_peer(const struct node *n)
     if (n->config.has_no_tls) {
         return 0;
     }
-    for (uint32_t i = 0; i < n->known.count && is_adrift(n); i++) {
+    for (uint32_t i = 0; i < n->known.count && is_long_leaderless(n); i++) {
         raft_id id = n->known.items[i].hello.id;
         if (n->known.items[i].up && !trust_peer(n, id)) {
             return id;

@@ -10,7 +10,7 @@ void reads_init(struct node *n)
 
 void node_read(struct node *n, uint64_t token, mono_ms deadline)
 {
-    if (!requests_are_taken(n, token)) {
+    if (!requests_admit(n, token)) {
         return;
     }
     if (n->reads.count == READS_MAX) {
@@ -27,7 +27,7 @@ void node_read(struct node *n, uint64_t token, mono_ms deadline)
 void reads_ask(struct node *n)
 {
     bool wanted = false;
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
     bool moved = view.leader != n->reads.leader || view.term != n->reads.term;
     n->reads.leader = view.leader;
@@ -80,7 +80,7 @@ void reads_serve(struct node *n)
     for (uint32_t i = 0; i < n->reads.count; i++) {
         struct node_read_slot *s = &n->reads.slots[i];
         if (s->state == NODE_READ_READY && state_index(n->state) >= s->index &&
-            !state_is_shed(n->state)) {
+            !state_is_being_freed(n->state)) {
             output_answer(n, s->token, 0);
             continue;
         }

@@ -9,7 +9,7 @@ const char requests_not_read[] =
 
 /* Returns true if this node is joining and has just started, so that a leader should dial it soon.
  * Later, a client had better ask another node. */
-static bool expects_call(const struct node *n)
+static bool expects_leader_dial(const struct node *n)
 {
     return node_awaits_entries(n) && n->now < n->started + PEER_SLOW_CALL_MS;
 }
@@ -20,11 +20,11 @@ static void refuse_unconfigured(struct node *n, uint64_t token)
                            NODE_MESSAGE_SIZE);
 }
 
-bool requests_are_taken(struct node *n, uint64_t token)
+bool requests_admit(struct node *n, uint64_t token)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
 
-    if (!uuid_is_set(&view.cluster) && !node_is_about_to_form(n) && !expects_call(n)) {
+    if (!uuid_is_set(&view.cluster) && !node_is_about_to_form(n) && !expects_leader_dial(n)) {
         refuse_unconfigured(n, token);
         return false;
     }
@@ -37,7 +37,7 @@ bool requests_are_taken(struct node *n, uint64_t token)
 
 void requests_refuse(struct node *n, uint64_t token, const char *consequence)
 {
-    const struct raft_view view = view_of(n);
+    const struct raft_view view = core_view(n);
     struct node_health health;
 
     if (!uuid_is_set(&view.cluster) && !n->config.founders_count) {
@@ -93,7 +93,7 @@ void requests_time_out(struct node *n, uint64_t token, const char *consequence)
 
 void node_refuse(struct node *n, uint64_t token, bool is_write)
 {
-    if (requests_are_taken(n, token)) {
+    if (requests_admit(n, token)) {
         requests_refuse(n, token, is_write ? requests_not_written : requests_not_read);
     }
 }

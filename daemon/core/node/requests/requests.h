@@ -11,7 +11,7 @@ extern const char requests_not_written[], requests_not_read[];
 
 /* Returns true if this node accepts requests, because it is in a cluster or about to join one.
  * Otherwise refuses the request and returns false. */
-bool requests_are_taken(struct node *n, uint64_t token);
+bool requests_admit(struct node *n, uint64_t token);
 /* Refuses a request that no leader took, with no_quorum or no_leader and the number of voters.
  * `consequence` says what that means for the request. */
 void requests_refuse(struct node *n, uint64_t token, const char *consequence);

@@ -14,7 +14,7 @@ struct node_write_slot { /* a client's write, until it is answered or cancelled 
     uint64_t token;
     uint64_t seq;
     struct blob *txn;
-    struct state_answer *found; /* NULL: the client wants only the result */
+    struct state_answer *results; /* NULL: the client wants only the result */
     uint32_t deleted;           /* keys deleted by the earlier parts of the request */
     bool revokes; /* it revokes a lease through node_transact(), so it goes before other writes */
     mono_ms began, deadline;
@@ -22,7 +22,7 @@ struct node_write_slot { /* a client's write, until it is answered or cancelled 
     raft_term sent_term;
     bool is_forwarded; /* counted in forwarded_bytes */
     mono_ms resend_at; /* when to send it again */
-    uint32_t handed;   /* attempts without a known result; with 0 it was certainly not applied */
+    uint32_t open_attempts;   /* attempts without a known result; with 0 it was certainly not applied */
 };
 
 struct writes {

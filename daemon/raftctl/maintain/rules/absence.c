@@ -13,7 +13,7 @@ void presence_add(struct presence *p, uint64_t lease, uint64_t ttl_ms)
 
 /* Returns true if the lease has been renewed since the wait began. A long lease always counts,
  * because its next renewal would take too long. */
-bool presence_is_shown(uint64_t ttl_ms, uint64_t remaining_ms, uint64_t now)
+bool presence_lease_counts(uint64_t ttl_ms, uint64_t remaining_ms, uint64_t now)
 {
     return remaining_ms && (ttl_ms > ABSENCE_LIMIT_MS || remaining_ms + now >= ttl_ms);
 }

@@ -31,7 +31,7 @@ enum absence_status { ABSENCE_BACK, ABSENCE_OVERDUE, ABSENCE_PROVING, ABSENCE_AW
 void presence_add(struct presence *p, uint64_t lease, uint64_t ttl_ms);
 /* Returns true if a lease shows a live client after the maintenance work, because it has been
  * renewed since the wait began. Any other lease may belong to a client that the work has killed. */
-bool presence_is_shown(uint64_t ttl_ms, uint64_t remaining_ms, uint64_t now);
+bool presence_lease_counts(uint64_t ttl_ms, uint64_t remaining_ms, uint64_t now);
 /* Records the keys that are now in a directory, and returns whether its clients are back. */
 enum absence_status absence_evaluate(struct absence *a, struct presence found, uint64_t now);
 

@@ -6,9 +6,9 @@
 
 /* Maps raftd's reply to a move request to the lock's state. A holder that has already left by
  * itself counts as stopping, and the next poll finds its successor. */
-static enum departure_state by_reply(const struct departure_facts *f, enum departure_reply reply)
+static enum departure_state state_for_reply(const struct departure_facts *f, enum departure_reply reply)
 {
-    if (reply == DEPARTURE_UNHEARD && f->is_drained && f->step != PLANNED_DRAIN) {
+    if (reply == DEPARTURE_TRY_AGAIN && f->is_drained && f->step != PLANNED_DRAIN) {
         return DEPARTURE_LEAVING;
     }
     if (reply == DEPARTURE_IS_FOREIGN && f->step == PLANNED_MAINTAIN) {
@@ -21,7 +21,7 @@ static enum departure_state by_reply(const struct departure_facts *f, enum depar
                                                                     : DEPARTURE_HELD;
 }
 
-static enum departure_state move(struct departure *d, const struct departure_facts *f)
+static enum departure_state request_move(struct departure *d, const struct departure_facts *f)
 {
     rd_assert(!f->reply_to_force || f->reply == DEPARTURE_NO_STANDBY);
     if (!f->reply) {
@@ -34,9 +34,9 @@ static enum departure_state move(struct departure *d, const struct departure_fac
         f->stops_services || (!f->keeps_services &&
                               obstacle_reaction(OBSTACLE_LOCK, f->step, f->force) == REACTION_WARN);
     if (f->reply == DEPARTURE_NO_STANDBY && f->is_drained && may_stop) {
-        return f->reply_to_force ? by_reply(f, f->reply_to_force) : DEPARTURE_INSIST;
+        return f->reply_to_force ? state_for_reply(f, f->reply_to_force) : DEPARTURE_INSIST;
     }
-    return by_reply(f, f->reply);
+    return state_for_reply(f, f->reply);
 }
 
 /* Returns true if the lock follows the leader and therefore needs no move request. A maintenance
@@ -48,12 +48,12 @@ static bool is_left_to_leader(const struct departure_facts *f)
            !f->is_stuck && (f->leads || f->leader_stands_by);
 }
 
-static enum departure_state of_holder(struct departure *d, const struct departure_facts *f)
+static enum departure_state next_for_holder(struct departure *d, const struct departure_facts *f)
 {
     if (is_left_to_leader(f)) {
         return f->leads ? DEPARTURE_FOLLOWS : DEPARTURE_STOPPING;
     }
-    const enum departure_state state = f->can_ask ? move(d, f) : DEPARTURE_HELD;
+    const enum departure_state state = f->can_ask ? request_move(d, f) : DEPARTURE_HELD;
 
     return state < DEPARTURE_STATES && f->is_stuck ? DEPARTURE_STUCK : state;
 }
@@ -61,24 +61,24 @@ static enum departure_state of_holder(struct departure *d, const struct departur
 /* Has raftd skip the waiting candidate of a member that is being removed, and returns the request
  * or the resulting state. A removal does not wait until the candidate leaves, and skips it only
  * once, so that a candidate that is still listed cannot hold up the removal. */
-static enum departure_state pass_waiting(struct departure *d, const struct departure_facts *f)
+static enum departure_state skip_waiter(struct departure *d, const struct departure_facts *f)
 {
-    if (d->was_passed || (!f->can_ask && !f->is_drained)) {
+    if (d->was_skipped || (!f->can_ask && !f->is_drained)) {
         return DEPARTURE_LEFT;
     }
     if (!f->reply) {
         return DEPARTURE_ASK;
     }
-    d->was_passed = f->reply == DEPARTURE_AGREED && f->is_drained;
+    d->was_skipped = f->reply == DEPARTURE_AGREED && f->is_drained;
     return f->reply == DEPARTURE_AGREED       ? DEPARTURE_LEFT
            : f->reply == DEPARTURE_NO_STANDBY ? DEPARTURE_HELD
                                               : DEPARTURE_LEAVING;
 }
 
-static enum departure_state of_waiting(struct departure *d, const struct departure_facts *f)
+static enum departure_state next_for_waiter(struct departure *d, const struct departure_facts *f)
 {
     if (f->step == PLANNED_REMOVE) {
-        return pass_waiting(d, f);
+        return skip_waiter(d, f);
     }
     if (!f->is_drained || !f->has_noticed) {
         return DEPARTURE_LEAVING;
@@ -90,7 +90,7 @@ static enum departure_state of_waiting(struct departure *d, const struct departu
 
 /* Records the lock's new holder, and whether its member has had the lock before. Standbys that fail
  * slowly take turns, so the lock is never free, and only a repeated holder reveals the failure. */
-static void take_successor(struct departure *d, const struct departure_facts *f)
+static void record_successor(struct departure *d, const struct departure_facts *f)
 {
     d->fence = f->fence;
     d->runs_since = 0;
@@ -108,11 +108,11 @@ static bool needs_proof(const struct departure *d, const struct departure_facts 
     return f->step == PLANNED_MAINTAIN && d->had_standby && !d->is_job;
 }
 
-static enum departure_state of_successor(struct departure *d, const struct departure_facts *f)
+static enum departure_state next_for_successor(struct departure *d, const struct departure_facts *f)
 {
     rd_assert(d->was_held && f->now && d->runs_since <= f->now);
     if (f->fence != d->fence) {
-        take_successor(d, f);
+        record_successor(d, f);
     }
     const bool runs = !f->is_starting && !(needs_proof(d, f) && f->is_stopping);
 
@@ -133,7 +133,7 @@ static enum departure_state of_successor(struct departure *d, const struct depar
 
 /* Returns the state of a lock that has left the departing member, or a request for the last
  * holder's ending. A lock that `pause --stop` keeps free does not count as lost. */
-static enum departure_state of_moved(struct departure *d, const struct departure_facts *f)
+static enum departure_state next_for_moved_lock(struct departure *d, const struct departure_facts *f)
 {
     if (needs_proof(d, f) && !f->is_service && (!f->fence || f->fence != d->fence)) {
         if (!f->ending) {
@@ -142,7 +142,7 @@ static enum departure_state of_moved(struct departure *d, const struct departure
         d->is_job = f->ending == DEPARTURE_AGREED;
     }
     if (f->fence) {
-        return of_successor(d, f);
+        return next_for_successor(d, f);
     }
     return d->had_standby && !d->is_job && !f->is_paused ? DEPARTURE_LOST : DEPARTURE_LEFT;
 }
@@ -166,15 +166,15 @@ enum departure_state departure_next(struct departure *d, const struct departure_
     if (is_holder_unproven(d, f)) {
         return f->ending ? DEPARTURE_UNPROVEN : DEPARTURE_INQUIRE;
     }
-    const enum departure_state here = f->holds   ? of_holder(d, f)
-                                      : f->waits ? of_waiting(d, f)
+    const enum departure_state here = f->holds   ? next_for_holder(d, f)
+                                      : f->waits ? next_for_waiter(d, f)
                                                  : DEPARTURE_LEFT;
     const bool has_moved = d->was_held && !f->holds;
 
     if (!has_moved || (here != DEPARTURE_LEFT && here != DEPARTURE_STAYS)) {
         return here;
     }
-    const enum departure_state there = of_moved(d, f);
+    const enum departure_state there = next_for_moved_lock(d, f);
     return here == DEPARTURE_STAYS && there == DEPARTURE_MOVED ? here : there;
 }
 
@@ -187,7 +187,7 @@ bool departure_accepts_stop(const struct departure *d, enum departure_state stat
 
 /* Returns true if the lock's service has nowhere to run without the departing member. That includes
  * a service that has moved, if no standby could keep it running. */
-bool departure_strands(const struct departure *d, enum departure_state state,
+bool departure_strands_service(const struct departure *d, enum departure_state state,
                        const struct departure_facts *f)
 {
     if (!f->holds) {

@@ -71,7 +71,7 @@ enum maintenance_act {
     MAINTENANCE_AWAIT_QUEUES,
     MAINTENANCE_AWAIT_CLIENTS,
     /* Actions that change something */
-    MAINTENANCE_TAKE, /* stores the record, and then writes the permit */
+    MAINTENANCE_TAKE_PERMIT, /* stores the record, and then writes the permit */
     MAINTENANCE_DRAIN,
     MAINTENANCE_HAND_OVER,
     MAINTENANCE_TAKE_LEAD,
@@ -83,7 +83,7 @@ enum maintenance_act {
     MAINTENANCE_CHECK,
     MAINTENANCE_UNDRAIN,
     MAINTENANCE_RECLAIM,  /* asks for the lost locks, and pauses */
-    MAINTENANCE_RETURN,   /* returns the permit */
+    MAINTENANCE_RETURN_PERMIT,   /* returns the permit */
     MAINTENANCE_BACK_OFF, /* deletes the record, and pauses */
     /* Actions that end the command */
     MAINTENANCE_REFUSE,  /* no wait would help */
@@ -102,8 +102,8 @@ struct maintenance {
     bool force, has_command, reboots, has_check;
     bool is_resumed;   /* an earlier command has left a record */
     bool was_drained;  /* the member was drained before the maintenance. In the record */
-    bool stays;        /* a boot does not end the maintenance. In the record */
-    bool is_by_hand;   /* only undrain ends the maintenance. In the record */
+    bool survives_boot;        /* a boot does not end the maintenance. In the record */
+    bool is_manual;   /* only undrain ends the maintenance. In the record */
     bool is_untouched; /* no work has begun in this maintenance. In the record */
 
     enum maintenance_phase phase;

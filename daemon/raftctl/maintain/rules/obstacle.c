@@ -9,7 +9,7 @@
 static const struct {
     const char *name;
     enum reaction reactions[PLANNED_STEPS];
-    enum reaction firm; /* --force does not turn this reaction into a warning */
+    enum reaction despite_force; /* --force does not turn this reaction into a warning */
 } rows[OBSTACLES] = {
     /*                                          maintain drain   remove  demote   firm */
     [OBSTACLE_FEW_VOTERS]   = {"few_voters",   {REFUSE,  NONE,   NONE,   NONE},   NONE},
@@ -46,7 +46,7 @@ enum reaction obstacle_reaction(enum obstacle obstacle, enum planned_step step, 
 {
     const enum reaction reaction = rows[obstacle].reactions[step];
 
-    return force && reaction > WARN && reaction != rows[obstacle].firm ? WARN : reaction;
+    return force && reaction > WARN && reaction != rows[obstacle].despite_force ? WARN : reaction;
 }
 
 enum obstacle obstacle_first(uint32_t set, enum planned_step step, bool force)

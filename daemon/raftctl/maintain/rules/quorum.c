@@ -11,7 +11,7 @@ static struct mesh mesh_of(const struct cluster_view *v)
 
     for (uint32_t i = 0; i < v->count; i++) {
         m.ids[i] = v->members[i].id;
-        m.lacks[MESH_LASTING][i] = v->members[i].lacks;
+        m.missing_links[MESH_LASTING][i] = v->members[i].cannot_reach;
     }
     return m;
 }
@@ -29,19 +29,19 @@ struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c)
         const bool is_reserve = !c.stopped || !m->has_bad_files;
 
         voters += votes;
-        if (votes && is_reserve && m->id != c.stopped && m->can_write && m->match >= c.index &&
+        if (votes && is_reserve && m->id != c.stopped && m->can_write && m->match_index >= c.index &&
             left.count < RAFT_VOTERS_MAX) {
             left.ids[left.count++] = m->id;
             with_space += !m->has_low_disk;
-            last = max_u64(last, m->match);
+            last = max_u64(last, m->match_index);
         }
     }
     left.need = voters / 2 + 1;
     /* The leadership may move until a member stops, also to that member. */
     const uint32_t leader = c.stopped ? 0 : v->leader;
-    return (struct quorum){.writes = mesh_writes(&mesh, MESH_LASTING, &left, leader),
-                           .tolerates = mesh_tolerates(&mesh, MESH_LASTING, &left, v->leader),
-                           .with_all_links = mesh_tolerates(&whole, MESH_LASTING, &left, v->leader),
+    return (struct quorum){.writes = mesh_can_write(&mesh, MESH_LASTING, &left, leader),
+                           .tolerates = mesh_failures_tolerated(&mesh, MESH_LASTING, &left, v->leader),
+                           .with_all_links = mesh_failures_tolerated(&whole, MESH_LASTING, &left, v->leader),
                            .able = left.count,
                            .lacks_space = left.need - min_u32(with_space, left.need),
                            .last = last};

@@ -66,7 +66,7 @@ enum removal_notice { /* messages for the user before an action, in this order *
 
 enum removal_outcome {
     REMOVAL_SUCCEEDED,
-    REMOVAL_UNHEARD, /* a temporary error; the next attempt may succeed */
+    REMOVAL_TRY_AGAIN, /* a temporary error; the next attempt may succeed */
     REMOVAL_REFUSED,
     REMOVAL_LAPSED, /* the drain has ended, so the member may have taken locks again */
 };
@@ -79,7 +79,7 @@ struct removal_facts {
     const struct cluster_view *view; /* the latest view */
 
     bool has_leases;                        /* the level of the cluster allows them */
-    bool takes_part;                        /* the member holds a lock, or waits for one */
+    bool holds_or_awaits_lock;                        /* the member holds a lock, or waits for one */
     bool holds_units;                       /* the member holds a lock with units */
     bool awaits_units;                      /* the member waits for a lock with units */
     bool is_stuck;                          /* one of its holders cannot stop */
@@ -105,7 +105,7 @@ struct removal {               /* set the fields before the blank line, and zero
     uint64_t trial;        /* only voters with the entry at this index count; 0: none yet */
     bool has_probed;       /* since the last wait for locks */
     bool is_drained;       /* the last move has drained the member */
-    uint32_t lapses;
+    uint32_t expired_drains;
     uint32_t noticed; /* a bit for each notice so far */
     bool waits;       /* the action polls, so the caller pauses first */
 };
@@ -116,19 +116,19 @@ enum removal_act removal_next(struct removal *m, const struct removal_facts *f);
 
 /* Returns true if the command has to refuse the replacement node, because its address seems to be a
  * mistake: it is the old member itself, or a member that already has the role. */
-bool removal_mistakes_newcomer(const struct removal *m, const struct cluster_view *v);
+bool removal_newcomer_is_mistake(const struct removal *m, const struct cluster_view *v);
 /* Returns true if a replacement ends with the newcomer as a voter, and not as a learner. */
 bool removal_newcomer_votes(const struct removal *m, const struct cluster_view *v);
 /* Returns true if the command has to refuse because a running service would stop. */
 bool removal_causes_outage(const struct removal *m, const struct removal_facts *f);
 /* Returns true if raftd can ask the lock holders on the member to step down, because the member
  * answers. */
-bool removal_can_ask(const struct removal *m, const struct cluster_view *v);
+bool removal_can_ask_holders(const struct removal *m, const struct cluster_view *v);
 /* Returns true if the membership change is valid only while the drain that moved the locks is still
  * in force. */
 bool removal_needs_drain(const struct removal *m);
 /* Returns the warnings about the failure tolerance of the remaining voters, as a bit for each enum
  * removal_notice. */
-uint32_t removal_outlook(const struct removal *m, const struct cluster_view *v);
+uint32_t removal_tolerance_notices(const struct removal *m, const struct cluster_view *v);
 
 #endif

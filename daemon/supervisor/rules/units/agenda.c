@@ -42,11 +42,11 @@ static void on_command(const struct unit_step *x)
     } else if (x->t->is_open || !unit_group_is_at_rest(x->t)) {
         stop_begin(x, command == UNIT_COMMAND_KILL ? 0 : UINT64_MAX, true);
     } else {
-        turn_do(x, UNIT_ACTION_SEAL);
-        turn_do(x, UNIT_ACTION_FORGET_CGROUPS);
+        unit_step_add_action(x, UNIT_ACTION_SEAL);
+        unit_step_add_action(x, UNIT_ACTION_FORGET_CGROUPS);
         x->a->discovery.listed = 0;
-        (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
-        turn_enter(x, UNIT_PHASE_STANDBY);
+        (void)unit_step_report(x, UNIT_REPORT_DOWN, "%s", "");
+        unit_step_enter_phase(x, UNIT_PHASE_STANDBY);
     }
 }
 
@@ -59,18 +59,18 @@ static void on_polled(const struct unit_step *x)
     }
     const struct unit_slot *missing = x->in->has_failed ? NULL : unit_group_read(x->t, x->in->text);
     a->is_polling = false;
-    a->silence[0] = 0;
+    a->poll_error[0] = 0;
     if (!x->in->has_failed) {
         a->poll_ms[1] = a->poll_ms[0];
         a->poll_ms[0] = x->now - a->asked_at;
     }
     (void)retry_later(&a->start_poll, x->now,
-                      a->phase == UNIT_PHASE_STANDBY ? turn_pause_ms(a) : POLL_MS_MIN,
-                      a->phase == UNIT_PHASE_STOPPING ? POLL_MS : turn_pause_ms(a));
+                      a->phase == UNIT_PHASE_STANDBY ? unit_poll_interval_ms(a) : POLL_MS_MIN,
+                      a->phase == UNIT_PHASE_STOPPING ? POLL_MS : unit_poll_interval_ms(a));
     if (missing) {
-        STEP_PRINT(a->silence, "systemctl show says nothing about %s", missing->name);
+        STEP_PRINT(a->poll_error, "systemctl show says nothing about %s", missing->name);
     } else if (x->in->has_failed) {
-        turn_explain(x, "show", a->silence);
+        unit_step_explain_error(x, "show", a->poll_error);
     } else {
         a->has_read = true;
         a->seen_at = a->asked_at;
@@ -89,9 +89,9 @@ static void on_acted(const struct unit_step *x)
     if (action <= UNIT_ACTION_RELOAD) {
         discovery_handle_result(x, action);
     } else if (x->a->phase == UNIT_PHASE_HOLDING) {
-        hold_take(x, action);
+        hold_handle_result(x, action);
     } else {
-        stop_take(x, action);
+        stop_handle_result(x, action);
     }
 }
 
@@ -105,7 +105,7 @@ static void on_reloaded(const struct unit_step *x)
 static void on_sealed(const struct unit_step *x)
 {
     rd_assert(unit_machine_is_gate_open(x->a));
-    (void)turn_report(x, UNIT_REPORT_FAILED, UNIT_WHY_KILLED "%s",
+    (void)unit_step_report(x, UNIT_REPORT_FAILED, UNIT_WHY_KILLED "%s",
                       x->in->text[0] ? x->in->text : UNIT_WHY_TOO_LATE);
     stop_begin(x, 0, true);
 }
@@ -128,23 +128,23 @@ static mono_ms next_poll_at(const struct unit_machine *a)
         return UINT64_MAX;
     }
     if (a->action > UNIT_ACTION_RELOAD) {
-        return mono_later(a->start_poll.at, a->asked_at + turn_pause_ms(a));
+        return mono_later(a->start_poll.at, a->asked_at + unit_poll_interval_ms(a));
     }
-    const bool goes_on = !a->silence[0] && a->is_fresh && a->rounds < ROUNDS_MAX;
+    const bool goes_on = !a->poll_error[0] && a->is_fresh && a->rounds < ROUNDS_MAX;
     return goes_on && !unit_group_is_complete(&a->group) ? 0 : a->start_poll.at;
 }
 
 /* Returns true if the next poll has to include this guarded unit. A query about a unit that is not
  * loaded costs systemd milliseconds. So a companion whose state is steady is left to the periodic
  * discovery, and to its control group. */
-static bool matters(const struct unit_machine *a, const struct unit_slot *s)
+static bool needs_polling(const struct unit_machine *a, const struct unit_slot *s)
 {
-    if (a->phase == UNIT_PHASE_STOPPING || s->may_run || s->is_passing) {
+    if (a->phase == UNIT_PHASE_STOPPING || s->may_run || s->is_transient) {
         return true;
     }
     const bool shows_in_its_group = unit_is_daemon(&s->unit) || unit_is_job(&s->unit);
     const bool may_be_skipped = s->has_run && s->needs && !s->unit.has_processes;
-    return s->has_stirred || (a->phase == UNIT_PHASE_HOLDING &&
+    return s->has_process_change || (a->phase == UNIT_PHASE_HOLDING &&
                               (!shows_in_its_group || may_be_skipped || hold_watches(&a->group, s)));
 }
 
@@ -154,17 +154,17 @@ static void start_poll(const struct unit_step *x)
         return;
     }
     UNIT_GROUP_EACH (x->t, s) {
-        s->is_asked = s->is_wanted || unit_group_is_named(x->t, s) || (s->is_guarded && matters(x->a, s));
+        s->is_in_poll = s->needs_poll || unit_group_is_named(x->t, s) || (s->is_guarded && needs_polling(x->a, s));
     }
     x->a->is_polling = true;
     x->a->asked_at = x->now;
-    turn_do(x, UNIT_ACTION_POLL);
+    unit_step_add_action(x, UNIT_ACTION_POLL);
 }
 
 void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_event *in,
                  struct unit_actions *out)
 {
-    static void (*const takers[])(const struct unit_step *) = {
+    static void (*const handlers[])(const struct unit_step *) = {
         [UNIT_EVENT_TIMER] = on_timer,   [UNIT_EVENT_COMMAND] = on_command,     [UNIT_EVENT_POLLED] = on_polled,
         [UNIT_EVENT_ACTED] = on_acted,   [UNIT_EVENT_RELOADED] = on_reloaded, [UNIT_EVENT_SEALED] = on_sealed,
         [UNIT_EVENT_PAUSED] = hold_pause};
@@ -175,16 +175,16 @@ void unit_machine_step(struct unit_machine *a, mono_ms now, const struct unit_ev
     const enum unit_machine_phase phase = a->phase;
 
     out->count = 0;
-    a->has_news = a->has_read;
+    a->has_new_poll = a->has_read;
     a->is_fresh |= a->has_read;
     a->has_read = false;
     UNIT_GROUP_EACH (x.t, s) {
-        s->has_stirred |= s->had_processes != s->unit.has_processes;
+        s->has_process_change |= s->had_processes != s->unit.has_processes;
     }
-    if (in->sight) {
-        installation_follow(&a->installation, in->sight, now);
+    if (in->package_state) {
+        installation_update(&a->installation, in->package_state, now);
     }
-    takers[in->type](&x);
+    handlers[in->type](&x);
     if (a->has_read) { /* the caller has yet to inspect the control groups that systemd has named */
         return;
     }

@@ -100,13 +100,13 @@ struct unit_event {
     bool has_failed;
     bool has_changed; /* UNIT_ACTION_WRITE_GATES: systemd has to read the gates again */
     bool is_foreign;  /* UNIT_ACTION_WRITE_GATES has failed, because another lock has a unit */
-    const struct package_state *sight; /* if unit_machine_needs_package_state(); otherwise NULL */
+    const struct package_state *package_state; /* if unit_machine_needs_package_state(); otherwise NULL */
 };
 
 struct unit_machine_settings {
     uint64_t grace_ms;
     uint64_t start_ms; /* 0 if a start has no limit */
-    bool ends_users;   /* end the processes that keep a mount busy */
+    bool kills_mount_users;   /* end the processes that keep a mount busy */
     bool is_dry;       /* no unit is stopped, and the gates are only tried */
     struct unit_group_overrides overrides;
 };
@@ -122,12 +122,12 @@ struct unit_machine { /* read-only outside this directory */
     bool is_polling;
     bool is_fresh;             /* no unit got a command since the last successful poll began */
     bool has_read;             /* that poll has ended in the last step */
-    bool has_news;             /* this is the first step that uses that poll's result */
+    bool has_new_poll;             /* this is the first step that uses that poll's result */
     mono_ms asked_at, seen_at; /* when the current poll began, and the last successful one */
     uint64_t poll_ms[2];       /* durations of the last two successful polls */
     struct retry start_poll;
     uint32_t rounds;             /* consecutive polls that have found new units */
-    char silence[UNIT_WHY_SIZE]; /* why the last poll failed; "" if it succeeded */
+    char poll_error[UNIT_WHY_SIZE]; /* why the last poll failed; "" if it succeeded */
     enum unit_action action;
     bool needs_evaluation; /* a standby has yet to evaluate that poll */
     struct installation installation;
@@ -151,7 +151,7 @@ struct unit_machine { /* read-only outside this directory */
     } hold;
 
     struct unit_stop_state {
-        bool is_ordered; /* raftctl has asked for the stop, as opposed to a stop of stray units */
+        bool is_requested; /* raftctl has asked for the stop, as opposed to a stop of stray units */
         bool is_sealed, is_stuck;
         bool is_evaluated; /* the round is evaluated, and the next poll begins another one */
         mono_ms kill_at, sweep_at, handlers_at;

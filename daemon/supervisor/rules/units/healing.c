@@ -1,19 +1,19 @@
 #include "supervisor/rules/units/healing.h"
 
-void healing_arm(struct reset_timer *h)
+void reset_timer_arm(struct reset_timer *h)
 {
     h->killed_at = 0;
     h->is_armed = true;
 }
 
-void healing_disarm(struct reset_timer *h)
+void reset_timer_disarm(struct reset_timer *h)
 {
     h->is_armed = false;
 }
 
-bool healing_take_kill(struct reset_timer *h, mono_ms now)
+bool reset_timer_record_kill(struct reset_timer *h, mono_ms now)
 {
-    const bool is_due = now >= healing_reset_at(h, now);
+    const bool is_due = now >= reset_timer_due(h, now);
 
     if (is_due || !h->killed_at) {
         h->killed_at = now;
@@ -21,7 +21,7 @@ bool healing_take_kill(struct reset_timer *h, mono_ms now)
     return is_due;
 }
 
-mono_ms healing_reset_at(const struct reset_timer *h, mono_ms kill_at)
+mono_ms reset_timer_due(const struct reset_timer *h, mono_ms kill_at)
 {
     const uint64_t after_ms = h->after_ms; /* a reload may change it meanwhile */
 

@@ -13,15 +13,15 @@ struct reset_timer {
     mono_ms killed_at; /* the first SIGKILL since then; 0 if there was none */
 };
 
-void healing_arm(struct reset_timer *h);
-void healing_disarm(struct reset_timer *h);
+void reset_timer_arm(struct reset_timer *h);
+void reset_timer_disarm(struct reset_timer *h);
 
 /* Records a SIGKILL of the units, and returns true if the host has to reset now. The timer then
  * restarts, in case the reset fails. */
-bool healing_take_kill(struct reset_timer *h, mono_ms now);
+bool reset_timer_record_kill(struct reset_timer *h, mono_ms now);
 
 /* Returns the time at which the host resets if the first SIGKILL comes by `kill_at`, or UINT64_MAX
  * for never. */
-mono_ms healing_reset_at(const struct reset_timer *h, mono_ms kill_at);
+mono_ms reset_timer_due(const struct reset_timer *h, mono_ms kill_at);
 
 #endif

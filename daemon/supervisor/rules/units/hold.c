@@ -8,7 +8,7 @@ enum { ATTEMPTS_MAX = 5 };
 
 void hold_begin(const struct unit_step *x)
 {
-    turn_enter(x, UNIT_PHASE_HOLDING);
+    unit_step_enter_phase(x, UNIT_PHASE_HOLDING);
     x->a->hold = (struct unit_hold_state){.is_paused = x->in->is_paused};
     x->t->is_open = false;
     UNIT_GROUP_EACH (x->t, s) {
@@ -39,10 +39,10 @@ void hold_pause(const struct unit_step *x)
         s->has_run = s->is_start_pending = false;
     }
     discovery_restart(x, false);
-    turn_outdate(x);
+    unit_step_discard_poll(x);
 }
 
-#define FAIL(x, ...) ((x)->a->hold.has_failed = true, turn_report(x, UNIT_REPORT_FAILED, __VA_ARGS__))
+#define FAIL(x, ...) ((x)->a->hold.has_failed = true, unit_step_report(x, UNIT_REPORT_FAILED, __VA_ARGS__))
 
 /* ---- The start ---- */
 
@@ -62,7 +62,7 @@ static void find_skipped_starts(const struct unit_step *x)
 {
     UNIT_GROUP_EACH (x->t, s) {
         const struct unit *u = &s->unit;
-        const uint64_t runs = needs_runs(x->t, s);
+        const uint64_t runs = needs_hash_of_runs(x->t, s);
 
         s->is_start_pending &= !s->is_started;
         if (unit_is_active(u) || unit_awaits_restart(u)) {
@@ -82,7 +82,7 @@ static void find_skipped_starts(const struct unit_step *x)
 static bool awaits_daemons(const struct unit_group *t)
 {
     UNIT_GROUP_EACH (t, s) {
-        if (s->is_picked && (s->is_start_pending || !unit_group_is_named(t, s)) && !needs_runs(t, s)) {
+        if (s->is_picked && (s->is_start_pending || !unit_group_is_named(t, s)) && !needs_hash_of_runs(t, s)) {
             return true;
         }
     }
@@ -90,7 +90,7 @@ static bool awaits_daemons(const struct unit_group *t)
 }
 
 /* Records the result of `systemctl start`. A failure is evaluated only after the next poll. */
-static void take_start(const struct unit_step *x)
+static void record_start_result(const struct unit_step *x)
 {
     struct unit_hold_state *h = &x->a->hold;
     /* the start is not from before a pause */
@@ -102,11 +102,11 @@ static void take_start(const struct unit_step *x)
     if (is_awaited && x->in->has_failed) {
         h->attempts++;
         h->has_failed_soon = x->now < h->attempt_at + SILENCE_MS;
-        turn_explain(x, "start", h->failure);
+        unit_step_explain_error(x, "start", h->failure);
     } else if (is_awaited) {
         end_start(x);
     }
-    turn_outdate(x);
+    unit_step_discard_poll(x);
 }
 
 /* Returns true if a failed start of this unit should be repeated. systemctl also fails if it only
@@ -138,10 +138,10 @@ static void evaluate_failed_start(const struct unit_step *x)
     h->failure[0] = 0;
 }
 
-void hold_take(const struct unit_step *x, enum unit_action action)
+void hold_handle_result(const struct unit_step *x, enum unit_action action)
 {
     if (action == UNIT_ACTION_START || action == UNIT_ACTION_LAUNCH) {
-        take_start(x);
+        record_start_result(x);
     } else if (action != UNIT_ACTION_RESET_FAILED && x->in->has_failed) {
         (void)FAIL(x, "%s", x->in->text);
     }
@@ -156,11 +156,11 @@ static void reset_failed(const struct unit_step *x)
     UNIT_GROUP_EACH (x->t, s) {
         s->is_picked = s->is_guarded && unit_has_failed(&s->unit);
         has_any |= s->is_picked;
-        life_begin(&s->life, &s->unit);
+        unit_health_begin(&s->health, &s->unit);
     }
     x->a->hold.has_reset = true;
     if (has_any) {
-        turn_act(x, UNIT_ACTION_RESET_FAILED);
+        unit_step_begin_action(x, UNIT_ACTION_RESET_FAILED);
     }
 }
 
@@ -180,7 +180,7 @@ static bool start_next(const struct unit_step *x)
     }
     if (!a->action && !a->group.is_open) {
         a->group.is_open = true;
-        turn_act(x, UNIT_ACTION_OPEN_GATES);
+        unit_step_begin_action(x, UNIT_ACTION_OPEN_GATES);
     }
     const struct unit_slot *first =
         a->action || a->hold.is_paused ? NULL : order_pick_start(x->t, a->hold.is_up);
@@ -189,20 +189,20 @@ static bool start_next(const struct unit_step *x)
         return false;
     }
     if (first && !unit_is_active(&first->unit) &&
-        installation_forbids(&a->installation, x->now, why)) {
+        installation_blocks_start(&a->installation, x->now, why)) {
         FAIL(x, "%s", why)->was_stopped = true;
         return false;
     }
     if (first) {
-        const bool is_awaited = unit_group_is_named(x->t, first) || unit_is(&first->unit, ".socket") ||
-                                unit_is(&first->unit, ".automount");
+        const bool is_awaited = unit_group_is_named(x->t, first) || unit_has_suffix(&first->unit, ".socket") ||
+                                unit_has_suffix(&first->unit, ".automount");
 
         UNIT_GROUP_EACH (x->t, s) {
             s->may_run |= s->is_picked;
-            s->runs = s->is_picked ? needs_runs(x->t, s) : s->runs;
+            s->runs = s->is_picked ? needs_hash_of_runs(x->t, s) : s->runs;
         }
         a->hold.attempt_at = x->now;
-        turn_act(x, is_awaited ? UNIT_ACTION_START : UNIT_ACTION_LAUNCH);
+        unit_step_begin_action(x, is_awaited ? UNIT_ACTION_START : UNIT_ACTION_LAUNCH);
     }
     return !a->action;
 }
@@ -217,7 +217,7 @@ static void check_start_timeout(const struct unit_step *x)
         late++;
     }
     if (!a->group.is_open && x->now >= a->began + unit_poll_timeout_ms(a)) {
-        (void)FAIL(x, "%s", a->silence[0] ? a->silence : UNIT_WHY_NO_ANSWER);
+        (void)FAIL(x, "%s", a->poll_error[0] ? a->poll_error : UNIT_WHY_NO_ANSWER);
     } else if (!a->hold.is_up && !a->hold.is_paused && limit_ms && x->now >= a->began + limit_ms) {
         FAIL(x, "%s has not started within %s (see --check-start)", late->unit.id,
              human_duration_text(limit_ms).text)
@@ -237,7 +237,7 @@ static bool is_part(const struct unit_group *t, const struct unit_slot *s, bool 
         const bool is_started = unit_group_relation(t, whole, s) & RELATION_STARTS ||
                                 (s->is_started && !(relations & RELATION_STARTS));
 
-        if (unit_group_is_named(t, whole) && unit_is_set_up(&whole->unit) &&
+        if (unit_group_is_named(t, whole) && unit_is_setup_service(&whole->unit) &&
             (whole->is_started || is_paused) && is_started && relations & RELATION_ENDS_WITH) {
             return unit_is_daemon(&s->unit);
         }
@@ -259,7 +259,7 @@ static bool is_on_demand(const struct unit_group *t, const struct unit_slot *s)
 
         if (trigger->is_guarded && unit_group_relation(t, trigger, s) & RELATION_TRIGGERS &&
             unit_is_active(u) &&
-            (unit_group_is_named(t, trigger) || unit_is(u, ".socket") || unit_is(u, ".automount"))) {
+            (unit_group_is_named(t, trigger) || unit_has_suffix(u, ".socket") || unit_has_suffix(u, ".automount"))) {
             return true;
         }
     }
@@ -273,7 +273,7 @@ static bool is_watched(const struct unit_step *x, const struct unit_slot *s)
     const struct unit_group *t = x->t;
     const bool is_paused = x->a->hold.is_paused;
 
-    if (!s->is_guarded || s->is_passing || unit_is_job(&s->unit) ||
+    if (!s->is_guarded || s->is_transient || unit_is_job(&s->unit) ||
         unit_group_is_triggered(t, s, ".timer")) {
         return false;
     }
@@ -300,17 +300,17 @@ static struct unit_health_status evaluate_units(const struct unit_step *x)
                                          .is_optional = !unit_group_is_named(x->t, s)};
 
         if (is_watched(x, s)) {
-            unit_health_evaluate(&s->life, &s->unit, &rules, x->now, &status);
+            unit_health_evaluate(&s->health, &s->unit, &rules, x->now, &status);
         } else if (s->is_start_pending && (unit_group_is_named(x->t, s) || hold_watches(x->t, s))) {
-            status = (struct unit_health_status){.news = LIFE_AILS, .restarts = true};
+            status = (struct unit_health_status){.level = UNIT_HEALTH_AILS, .restarts = true};
             STEP_PRINT(status.why, "%s is starting", s->unit.id);
         } else {
             continue;
         }
         restarts |= status.restarts;
-        worst = status.news > worst.news ? status : worst;
+        worst = status.level > worst.level ? status : worst;
         if (s->had_processes != s->unit.has_processes) {
-            turn_hurry(x);
+            unit_step_poll_soon(x);
         }
     }
     worst.restarts = restarts;
@@ -321,21 +321,21 @@ static void report(const struct unit_step *x, const struct unit_health_status *v
 {
     struct unit_hold_state *h = &x->a->hold;
 
-    if (v->news == LIFE_WAS_STOPPED) {
+    if (v->level == UNIT_HEALTH_WAS_STOPPED) {
         installation_record_stop(&x->a->installation);
     }
-    if (v->news > LIFE_AILS) {
+    if (v->level > UNIT_HEALTH_AILS) {
         struct unit_report *failed = FAIL(x, "%s", v->why);
 
-        failed->was_stopped = v->news == LIFE_WAS_STOPPED;
+        failed->was_stopped = v->level == UNIT_HEALTH_WAS_STOPPED;
         failed->cause = v->cause;
     } else if (h->is_up || is_started) {
-        struct unit_report *up = turn_report(x, UNIT_REPORT_UP, "%s", v->why);
+        struct unit_report *up = unit_step_report(x, UNIT_REPORT_UP, "%s", v->why);
 
         up->restarts = v->restarts && h->is_up;
         up->cause = v->cause;
-        if (v->restarts && h->is_up && x->a->has_news && !turn_has(x, UNIT_ACTION_REPORT)) {
-            turn_do(x, UNIT_ACTION_REPORT);
+        if (v->restarts && h->is_up && x->a->has_new_poll && !unit_step_has_action(x, UNIT_ACTION_REPORT)) {
+            unit_step_add_action(x, UNIT_ACTION_REPORT);
         }
         h->is_up = true;
     }
@@ -348,7 +348,7 @@ static void report_in_pause(const struct unit_step *x)
     x->a->hold.is_up = true;
     const struct unit_health_status status = evaluate_units(x);
 
-    turn_report(x, UNIT_REPORT_UP, "%s", status.why)->is_paused = true;
+    unit_step_report(x, UNIT_REPORT_UP, "%s", status.why)->is_paused = true;
 }
 
 /* Does a holder's work after each event: starts the units, and reports their status. A systemd that
@@ -367,7 +367,7 @@ void hold_work(const struct unit_step *x)
     if (a->hold.has_failed) {
         return;
     }
-    if (a->has_news && a->hold.has_reset && !a->hold.is_paused) {
+    if (a->has_new_poll && a->hold.has_reset && !a->hold.is_paused) {
         find_skipped_starts(x);
     }
     const bool is_started = start_next(x);

@@ -9,16 +9,16 @@ static bool is_of_any_package(enum installation_kind kind)
     return kind == INSTALLATION_OF_OTHERS || kind == INSTALLATION_OF_UNKNOWN;
 }
 
-void installation_follow(struct installation *i, const struct package_state *sight,
+void installation_update(struct installation *i, const struct package_state *packages,
                          mono_ms now)
 {
-    if (!sight->kind && i->sight.kind == INSTALLATION_OF_UNKNOWN && now < i->seen_at + GAP_MS) {
+    if (!packages->kind && i->packages.kind == INSTALLATION_OF_UNKNOWN && now < i->seen_at + GAP_MS) {
         return;
     }
-    i->since = sight->kind == i->sight.kind ? i->since : now;
+    i->since = packages->kind == i->packages.kind ? i->since : now;
     i->seen_at = now;
-    i->sight = *sight;
-    i->has_stopped &= is_of_any_package(sight->kind) || sight->kind == INSTALLATION_OF_UNITS;
+    i->packages = *packages;
+    i->has_stopped &= is_of_any_package(packages->kind) || packages->kind == INSTALLATION_OF_UNITS;
 }
 
 /* Records that a unit has stopped during an installation of other or unknown packages, which then
@@ -26,12 +26,12 @@ void installation_follow(struct installation *i, const struct package_state *sig
  * waited for. */
 void installation_record_stop(struct installation *i)
 {
-    i->has_stopped |= is_of_any_package(i->sight.kind);
+    i->has_stopped |= is_of_any_package(i->packages.kind);
 }
 
-bool installation_forbids(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE])
+bool installation_blocks_start(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE])
 {
-    const struct package_state *s = &i->sight;
+    const struct package_state *s = &i->packages;
 
     if (s->kind == INSTALLATION_BROKEN) {
         step_print(why, UNIT_WHY_SIZE, "%s has left %s half installed. Install that package again",

@@ -28,14 +28,14 @@ struct package_state {
 };
 
 struct installation {
-    struct package_state sight;
+    struct package_state packages;
     mono_ms since, seen_at; /* when this kind was first and last seen */
     bool has_stopped; /* a unit has stopped meanwhile, so the installation concerns the units */
 };
 
-void installation_follow(struct installation *i, const struct package_state *sight,
+void installation_update(struct installation *i, const struct package_state *packages,
                          mono_ms now);
 void installation_record_stop(struct installation *i); /* a unit has stopped unexpectedly */
-bool installation_forbids(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE]);
+bool installation_blocks_start(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE]);
 
 #endif

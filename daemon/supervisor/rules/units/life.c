@@ -18,15 +18,15 @@ enum {
 static enum unit_health_state state_of(const struct unit *u)
 {
     if (unit_awaits_restart(u)) {
-        return LIFE_WAITS;
+        return UNIT_HEALTH_WAITS;
     }
     if (!unit_is_active(u)) {
-        return unit_is_down(u) ? LIFE_DOWN : unit_is_stopping(u) ? LIFE_STOPS : LIFE_STARTS;
+        return unit_is_down(u) ? UNIT_HEALTH_DOWN : unit_is_stopping(u) ? UNIT_HEALTH_STOPS : UNIT_HEALTH_STARTS;
     }
     if (unit_is_daemon(u) && !u->has_processes) {
-        return LIFE_EMPTY;
+        return UNIT_HEALTH_EMPTY;
     }
-    return strstr(u->freezer, "frozen") ? LIFE_FROZEN : LIFE_RUNS;
+    return strstr(u->freezer, "frozen") ? UNIT_HEALTH_FROZEN : UNIT_HEALTH_RUNS;
 }
 
 /* Records the end of a run that systemd restarts. An exit with 0 is no crash, because some programs
@@ -56,13 +56,13 @@ static void count_run(struct unit_health *l, mono_ms seen_at)
 /* Updates the history from the unit's current state. Returns true if the unit has ended since the
  * last report, and systemd restarts it or has done so. A manual restart does not count, because it
  * sets the number of restarts to 0. */
-static bool follow(struct unit_health *l, const struct unit *u, mono_ms seen_at, mono_ms now)
+static bool update_history(struct unit_health *l, const struct unit *u, mono_ms seen_at, mono_ms now)
 {
     const enum unit_health_state state = state_of(u);
     const bool is_new = state != l->state || strcmp(l->invocation, u->invocation) != 0;
     const bool was_missed =
-        l->state != LIFE_WAITS && u->restarts[0] > '0' && strcmp(l->restarts, u->restarts) != 0;
-    const bool has_ended = state == LIFE_WAITS ? is_new : was_missed;
+        l->state != UNIT_HEALTH_WAITS && u->restarts[0] > '0' && strcmp(l->restarts, u->restarts) != 0;
+    const bool has_ended = state == UNIT_HEALTH_WAITS ? is_new : was_missed;
 
     if (has_ended) {
         count_end(l, u, now);
@@ -71,13 +71,13 @@ static bool follow(struct unit_health *l, const struct unit *u, mono_ms seen_at,
     l->since = is_new ? now : l->since;
     memcpy(l->invocation, u->invocation, sizeof l->invocation);
     memcpy(l->restarts, u->restarts, sizeof l->restarts);
-    if (state == LIFE_RUNS) {
+    if (state == UNIT_HEALTH_RUNS) {
         count_run(l, seen_at);
     }
     return has_ended;
 }
 
-void life_begin(struct unit_health *l, const struct unit *u)
+void unit_health_begin(struct unit_health *l, const struct unit *u)
 {
     *l = (struct unit_health){0};
     if (unit_is_active(u)) {
@@ -85,7 +85,7 @@ void life_begin(struct unit_health *l, const struct unit *u)
     }
 }
 
-#define SAY(out, what, ...) ((out)->news = (what), STEP_PRINT((out)->why, __VA_ARGS__))
+#define SAY(out, what, ...) ((out)->level = (what), STEP_PRINT((out)->why, __VA_ARGS__))
 
 static void evaluate_down(struct unit_health *l, const struct unit *u, const struct unit_health_rules *rules,
                        struct unit_health_status *out)
@@ -93,10 +93,10 @@ static void evaluate_down(struct unit_health *l, const struct unit *u, const str
     const bool may_idle = rules->is_on_demand && strcmp(u->condition, "no") != 0;
 
     if (unit_has_failed(u) || (!l->has_worked && !may_idle && !rules->is_optional)) {
-        SAY(out, LIFE_HAS_FAILED, "%s %s %s (%s): see systemctl status %s", u->id,
+        SAY(out, UNIT_HEALTH_HAS_FAILED, "%s %s %s (%s): see systemctl status %s", u->id,
             unit_has_failed(u) ? "has" : "is", u->active, u->result, shell_operand(u->id).text);
     } else if (l->has_worked && !rules->is_on_demand) {
-        SAY(out, LIFE_WAS_STOPPED, "%s has stopped: see systemctl status %s", u->id,
+        SAY(out, UNIT_HEALTH_WAS_STOPPED, "%s has stopped: see systemctl status %s", u->id,
             shell_operand(u->id).text);
     }
     l->ended_at = 0;
@@ -111,7 +111,7 @@ static void evaluate_restarts(const struct unit_health *l, const struct unit *u,
     const mono_ms since = l->crashes >= CRASHES_MAX ? l->crashed_at : l->ended_at;
 
     if (now >= since + timeout_ms) {
-        SAY(out, LIFE_HAS_FAILED, "%s has not stayed up for %s%s: see systemctl status %s", u->id,
+        SAY(out, UNIT_HEALTH_HAS_FAILED, "%s has not stayed up for %s%s: see systemctl status %s", u->id,
             human_duration_text(now - since).text, l->result, shell_operand(u->id).text);
     }
 }
@@ -121,17 +121,17 @@ static void evaluate_timeouts(const struct unit_health *l, const struct unit *u,
 {
     const uint64_t age_ms = now - l->since;
 
-    if (l->state == LIFE_STARTS && rules->start_ms && age_ms >= rules->start_ms) {
-        SAY(out, LIFE_HAS_FAILED, "%s has not started within %s (see --check-start)", u->id,
+    if (l->state == UNIT_HEALTH_STARTS && rules->start_ms && age_ms >= rules->start_ms) {
+        SAY(out, UNIT_HEALTH_HAS_FAILED, "%s has not started within %s (see --check-start)", u->id,
             human_duration_text(rules->start_ms).text);
         out->cause = unit_timeout_cause(u, rules->start_ms);
-    } else if (l->state == LIFE_STOPS && age_ms >= max_u64(rules->stop_ms, TIMEOUT_MS)) {
-        SAY(out, LIFE_HAS_FAILED, "%s has been stopping for %s (see --grace)", u->id,
+    } else if (l->state == UNIT_HEALTH_STOPS && age_ms >= max_u64(rules->stop_ms, TIMEOUT_MS)) {
+        SAY(out, UNIT_HEALTH_HAS_FAILED, "%s has been stopping for %s (see --grace)", u->id,
             human_duration_text(age_ms).text);
-    } else if (l->state == LIFE_EMPTY && rules->seen_at >= l->since + EMPTY_MS) {
-        SAY(out, LIFE_HAS_FAILED, "%s is active, but has no process that could be killed", u->id);
-    } else if (l->state == LIFE_EMPTY && !rules->is_on_demand && age_ms >= TIMEOUT_MS) {
-        SAY(out, LIFE_HAS_FAILED, "%s has no process, and systemd does not answer", u->id);
+    } else if (l->state == UNIT_HEALTH_EMPTY && rules->seen_at >= l->since + EMPTY_MS) {
+        SAY(out, UNIT_HEALTH_HAS_FAILED, "%s is active, but has no process that could be killed", u->id);
+    } else if (l->state == UNIT_HEALTH_EMPTY && !rules->is_on_demand && age_ms >= TIMEOUT_MS) {
+        SAY(out, UNIT_HEALTH_HAS_FAILED, "%s has no process, and systemd does not answer", u->id);
     }
 }
 
@@ -141,39 +141,39 @@ static void evaluate_timeouts(const struct unit_health *l, const struct unit *u,
 static bool is_excused(const struct unit_health *l, const struct unit_health_rules *rules, mono_ms now)
 {
     if (rules->is_on_demand) {
-        return l->state != LIFE_FROZEN;
+        return l->state != UNIT_HEALTH_FROZEN;
     }
-    return l->state == LIFE_EMPTY && l->has_worked && now < l->since + EMPTY_MS / 2;
+    return l->state == UNIT_HEALTH_EMPTY && l->has_worked && now < l->since + EMPTY_MS / 2;
 }
 
 void unit_health_evaluate(struct unit_health *l, const struct unit *u, const struct unit_health_rules *rules, mono_ms now,
                 struct unit_health_status *out)
 {
-    static const char *const troubles[LIFE_DOWN + 1] = {[LIFE_STARTS] = "is starting",
-                                                        [LIFE_STOPS] = "is stopping",
-                                                        [LIFE_EMPTY] = "has no process",
-                                                        [LIFE_FROZEN] = "is frozen"};
+    static const char *const troubles[UNIT_HEALTH_DOWN + 1] = {[UNIT_HEALTH_STARTS] = "is starting",
+                                                        [UNIT_HEALTH_STOPS] = "is stopping",
+                                                        [UNIT_HEALTH_EMPTY] = "has no process",
+                                                        [UNIT_HEALTH_FROZEN] = "is frozen"};
     const bool is_other = l->invocation[0] && strcmp(l->invocation, u->invocation) != 0;
-    const bool has_ended = follow(l, u, rules->seen_at, now);
+    const bool has_ended = update_history(l, u, rules->seen_at, now);
 
     *out = (struct unit_health_status){
         .restarts = !rules->is_on_demand &&
                     (is_other ||
-                     (l->state != LIFE_RUNS && l->state != LIFE_DOWN && l->state != LIFE_FROZEN))};
-    if (l->state == LIFE_DOWN) {
+                     (l->state != UNIT_HEALTH_RUNS && l->state != UNIT_HEALTH_DOWN && l->state != UNIT_HEALTH_FROZEN))};
+    if (l->state == UNIT_HEALTH_DOWN) {
         evaluate_down(l, u, rules, out);
     } else if (l->ended_at) {
-        SAY(out, LIFE_AILS, "%s has ended%s, and systemd restarts it", u->id, l->result);
+        SAY(out, UNIT_HEALTH_AILS, "%s has ended%s, and systemd restarts it", u->id, l->result);
         out->cause = l->end;
     } else if (troubles[l->state] && !is_excused(l, rules, now)) {
-        SAY(out, LIFE_AILS, "%s %s", u->id, troubles[l->state]);
+        SAY(out, UNIT_HEALTH_AILS, "%s %s", u->id, troubles[l->state]);
     }
-    if (l->ended_at && (has_ended || l->state == LIFE_WAITS)) {
+    if (l->ended_at && (has_ended || l->state == UNIT_HEALTH_WAITS)) {
         evaluate_restarts(l, u, rules, now, out);
     }
     evaluate_timeouts(l, u, rules, now, out);
-    if (out->news > LIFE_AILS && !out->cause.code) {
+    if (out->level > UNIT_HEALTH_AILS && !out->cause.code) {
         out->cause =
-            unit_cause(u, out->news == LIFE_WAS_STOPPED ? CAUSE_UNIT_STOPPED : CAUSE_UNIT_FAILED);
+            unit_cause(u, out->level == UNIT_HEALTH_WAS_STOPPED ? CAUSE_UNIT_STOPPED : CAUSE_UNIT_FAILED);
     }
 }

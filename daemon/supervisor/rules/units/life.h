@@ -10,14 +10,14 @@
 enum { UNIT_WHY_SIZE = 640 };
 
 enum unit_health_state {
-    LIFE_UNSEEN,
-    LIFE_RUNS,
-    LIFE_STARTS,
-    LIFE_STOPS,
-    LIFE_WAITS, /* for an automatic restart */
-    LIFE_EMPTY, /* the unit is active, but its processes have ended */
-    LIFE_FROZEN,
-    LIFE_DOWN,
+    UNIT_HEALTH_UNSEEN,
+    UNIT_HEALTH_RUNS,
+    UNIT_HEALTH_STARTS,
+    UNIT_HEALTH_STOPS,
+    UNIT_HEALTH_WAITS, /* for an automatic restart */
+    UNIT_HEALTH_EMPTY, /* the unit is active, but its processes have ended */
+    UNIT_HEALTH_FROZEN,
+    UNIT_HEALTH_DOWN,
 };
 
 struct unit_health {
@@ -42,10 +42,10 @@ struct unit_health_rules {
     bool is_optional;  /* the unit need not start, but must not end */
 };
 
-enum unit_health_level { LIFE_WORKS, LIFE_AILS, LIFE_WAS_STOPPED, LIFE_HAS_FAILED };
+enum unit_health_level { UNIT_HEALTH_WORKS, UNIT_HEALTH_AILS, UNIT_HEALTH_WAS_STOPPED, UNIT_HEALTH_HAS_FAILED };
 
 struct unit_health_status {
-    enum unit_health_level news;
+    enum unit_health_level level;
     bool restarts; /* the unit restarts, so its check needs a new start period */
     char why[UNIT_WHY_SIZE];
     struct cause cause; /* has no code while the unit only starts or stops */
@@ -53,7 +53,7 @@ struct unit_health_status {
 
 /* Begins to track the health of a unit, which may already be running. Its earlier restarts do not
  * count. */
-void life_begin(struct unit_health *l, const struct unit *u);
+void unit_health_begin(struct unit_health *l, const struct unit *u);
 /* Updates a unit's history, and stores in `out` whether the unit works, is degraded, was stopped or
  * has failed. Call it at least once a second, and after each report from systemd. */
 void unit_health_evaluate(struct unit_health *l, const struct unit *u, const struct unit_health_rules *rules, mono_ms now,

@@ -71,7 +71,7 @@ static bool can_be_needed(const struct unit_group *t, const struct unit_slot *s)
     if (!s->is_guarded || unit_is_job(u) || unit_group_is_triggered(t, s, ".timer")) {
         return false;
     }
-    return unit_is_mount(u) || unit_is(u, ".service") || unit_is(u, ".socket");
+    return unit_is_mount(u) || unit_has_suffix(u, ".service") || unit_has_suffix(u, ".socket");
 }
 
 static uint32_t needs_of(const struct unit_group *t, const struct unit_slot *s)
@@ -128,10 +128,10 @@ bool needs_may_idle(const struct unit_group *t, const struct unit_slot *s)
     return false;
 }
 
-bool needs_rests_on(const struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other)
+bool needs_must_stop_before(const struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other)
 {
     const bool is_storage =
-        unit_is_mount(&other->unit) || (unit_is_mount(&s->unit) && unit_is_set_up(&other->unit));
+        unit_is_mount(&other->unit) || (unit_is_mount(&s->unit) && unit_is_setup_service(&other->unit));
 
     return is_storage && unit_group_is_named(t, s) && s->needs & BIT(other - t->slots) &&
            !needs_may_idle(t, other);
@@ -140,7 +140,7 @@ bool needs_rests_on(const struct unit_group *t, const struct unit_slot *s, const
 /* Returns a hash of the invocation ids of the daemons that the unit needs, or 0 if a started one is
  * not active. Other kinds of units are left out, because systemd restarts only daemons by
  * itself. */
-uint64_t needs_runs(const struct unit_group *t, const struct unit_slot *s)
+uint64_t needs_hash_of_runs(const struct unit_group *t, const struct unit_slot *s)
 {
     uint64_t hash = 0;
 

@@ -16,7 +16,7 @@ void needs_plan(struct unit_group *t);
 bool needs_is_needed(const struct unit_group *t, const struct unit_slot *s);
 /* Returns true if the named unit `s` must stop before `other` does. That holds for a unit above a
  * mount, and for a mount above a unit that sets up its disk (U17). */
-bool needs_rests_on(const struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other);
+bool needs_must_stop_before(const struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other);
 /* Returns true if a guarded socket or other trigger starts the unit on demand, so that it counts as
  * up once it has started. */
 bool needs_may_idle(const struct unit_group *t, const struct unit_slot *s);
@@ -24,7 +24,7 @@ bool needs_may_idle(const struct unit_group *t, const struct unit_slot *s);
 /* Returns a hash that identifies the current runs of the daemons that the unit needs. Returns 0 if
  * one of them was started, but is not active. That daemon's own time limits end a wait for it
  * (life.h). */
-uint64_t needs_runs(const struct unit_group *t, const struct unit_slot *s);
+uint64_t needs_hash_of_runs(const struct unit_group *t, const struct unit_slot *s);
 
 /* Returns true if a named unit would start this unit at a time when its gate is still closed. */
 bool needs_is_pulled_early(const struct unit_group *t, const struct unit_slot *s);

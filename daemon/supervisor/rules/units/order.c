@@ -138,7 +138,7 @@ static uint32_t start_rank(const struct unit_group *t, const struct unit_slot *s
     if (!s->is_start_pending && !is_enabled(t, s) && !(unit_is_daemon(u) && needs_is_pulled_early(t, s))) {
         return 0;
     }
-    return unit_is(u, ".socket") || unit_is(u, ".automount") ? 1 + 2 * s->place
+    return unit_has_suffix(u, ".socket") || unit_has_suffix(u, ".automount") ? 1 + 2 * s->place
                                                              : 2 + 2 * UNIT_GROUP_NAMED_MAX;
 }
 
@@ -170,7 +170,7 @@ static bool stops_before(const struct unit_group *t, const struct unit_slot *s, 
     if (unit_group_is_named(t, s) && unit_group_is_named(t, other)) {
         return s > other;
     }
-    if (unit_accepts(&other->unit) && s->is_passing) { /* or new connections would keep coming */
+    if (unit_is_accept_socket(&other->unit) && s->is_transient) { /* or new connections would keep coming */
         return false;
     }
     if (unit_group_relation(t, s, other) & RELATION_AFTER ||

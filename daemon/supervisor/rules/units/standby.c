@@ -22,12 +22,12 @@ static bool stop_strays(const struct unit_step *x, bool was_gated)
             continue;
         }
         if (was_gated) {
-            TURN_WARN(x,
+            UNIT_STEP_WARN(x,
                       "%s has started although this host does not hold the lock, so it is killed. "
                       "See what overrides its gate: systemctl cat %s",
                       s->unit.id, shell_operand(s->unit.id).text);
         } else {
-            TURN_WARN(x, "%s runs without the lock, so it is stopped", s->unit.id);
+            UNIT_STEP_WARN(x, "%s runs without the lock, so it is stopped", s->unit.id);
         }
         stop_begin(x, was_gated ? 0 : x->now + x->a->settings.grace_ms, false);
         return true;
@@ -62,23 +62,23 @@ static void report_fitness(const struct unit_step *x)
     char why[UNIT_WHY_SIZE];
 
     if (x->a->discovery.trouble[0]) {
-        (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", x->a->discovery.trouble);
+        (void)unit_step_report(x, UNIT_REPORT_UNFIT, "%s", x->a->discovery.trouble);
         return;
     }
-    if (installation_forbids(&x->a->installation, x->now, why)) {
-        (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", why);
+    if (installation_blocks_start(&x->a->installation, x->now, why)) {
+        (void)unit_step_report(x, UNIT_REPORT_UNFIT, "%s", why);
         return;
     }
     UNIT_GROUP_EACH (x->t, s) {
         if (is_unfit(x, s, why)) {
-            (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", why);
+            (void)unit_step_report(x, UNIT_REPORT_UNFIT, "%s", why);
             return;
         }
     }
     UNIT_GROUP_EACH (x->t, s) {
         s->was_gated = unit_slot_needs_gate(s);
     }
-    (void)turn_report(x, UNIT_REPORT_FIT, "%s", "");
+    (void)unit_step_report(x, UNIT_REPORT_FIT, "%s", "");
 }
 
 /* Does a standby's work after each event: maintains the gates, stops stray units, and reports the
@@ -88,14 +88,14 @@ void standby_work(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 
-    if (a->has_news) { /* the last result stands until the discovery has ended */
-        (void)turn_report(x, a->last.news == UNIT_REPORT_FIT ? UNIT_REPORT_FIT : UNIT_REPORT_UNFIT, "%s",
+    if (a->has_new_poll) { /* the last result stands until the discovery has ended */
+        (void)unit_step_report(x, a->last.news == UNIT_REPORT_FIT ? UNIT_REPORT_FIT : UNIT_REPORT_UNFIT, "%s",
                           a->last.why);
         a->discovery.gated = 0; /* a gate may have been deleted */
         a->needs_evaluation = true;
-    } else if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] &&
+    } else if (x->in->type == UNIT_EVENT_POLLED && a->poll_error[0] &&
                (a->last.news != UNIT_REPORT_FIT || x->now >= a->seen_at + unit_poll_timeout_ms(a))) {
-        (void)turn_report(x, UNIT_REPORT_UNFIT, "%s", a->silence);
+        (void)unit_step_report(x, UNIT_REPORT_UNFIT, "%s", a->poll_error);
     }
     if (a->is_fresh && !a->discovery.is_foreign && stop_strays(x, true)) {
         return;

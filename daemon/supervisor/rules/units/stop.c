@@ -20,16 +20,16 @@ static void begin_round(const struct unit_step *x)
     x->a->stop.is_evaluated = false;
     UNIT_GROUP_EACH (x->t, s) {
         s->stop_sent_at = 0;
-        s->resists = false;
+        s->has_failed_to_unmount = false;
     }
 }
 
-void stop_begin(const struct unit_step *x, mono_ms kill_at, bool is_ordered)
+void stop_begin(const struct unit_step *x, mono_ms kill_at, bool is_requested)
 {
-    turn_enter(x, UNIT_PHASE_STOPPING);
-    x->a->stop = (struct unit_stop_state){.is_ordered = is_ordered, .kill_at = kill_at};
+    unit_step_enter_phase(x, UNIT_PHASE_STOPPING);
+    x->a->stop = (struct unit_stop_state){.is_requested = is_requested, .kill_at = kill_at};
     begin_round(x);
-    turn_do(x, UNIT_ACTION_CLOSE_GATES);
+    unit_step_add_action(x, UNIT_ACTION_CLOSE_GATES);
 }
 
 /* ---- What is left ---- */
@@ -63,12 +63,12 @@ static struct unit_slot *find_left(const struct unit_step *x)
 
 static void report_progress(const struct unit_step *x, enum unit_report_type news, const char *id, const char *what)
 {
-    if (x->a->stop.is_ordered) {
-        (void)turn_report(x, news, "%s%s", id, what);
+    if (x->a->stop.is_requested) {
+        (void)unit_step_report(x, news, "%s%s", id, what);
     } else {
         const char *rest = news == UNIT_REPORT_STOPPING ? " is being stopped" : what;
 
-        turn_report(x, UNIT_REPORT_UNFIT, "%s%s", id, rest)->is_stuck = news == UNIT_REPORT_STUCK;
+        unit_step_report(x, UNIT_REPORT_UNFIT, "%s%s", id, rest)->is_stuck = news == UNIT_REPORT_STUCK;
     }
 }
 
@@ -86,9 +86,9 @@ static bool awaits_leftovers(const struct unit_step *x)
         kills |= s->is_picked;
         waits |= is_awaited;
     }
-    if (kills && (x->now >= x->a->stop.sweep_at || turn_has(x, UNIT_ACTION_KILL))) {
+    if (kills && (x->now >= x->a->stop.sweep_at || unit_step_has_action(x, UNIT_ACTION_KILL))) {
         x->a->stop.sweep_at = x->now + SWEEP_MS;
-        turn_do(x, UNIT_ACTION_KILL_PICKED);
+        unit_step_add_action(x, UNIT_ACTION_KILL_PICKED);
     }
     return waits;
 }
@@ -100,7 +100,7 @@ static bool awaits_set_up(const struct unit_step *x)
     UNIT_GROUP_EACH (x->t, s) {
         const struct unit *u = &s->unit;
 
-        if (s->is_guarded && unit_needs_its_stop(u) &&
+        if (s->is_guarded && unit_needs_stop_command(u) &&
             (s->may_run || strcmp(u->active, "activating") == 0)) {
             return x->now < mono_earlier(x->a->began + SET_UP_MS, x->a->stop.kill_at);
         }
@@ -112,7 +112,7 @@ static bool spares_handlers(const struct unit_step *x)
 {
     const struct unit_stop_state *p = &x->a->stop;
 
-    return p->is_ordered && x->now < p->kill_at && !p->is_sealed;
+    return p->is_requested && x->now < p->kill_at && !p->is_sealed;
 }
 
 /* Returns true if the remaining units have to wait for the next round, because a mount above them
@@ -121,7 +121,7 @@ static bool spares_handlers(const struct unit_step *x)
 static bool awaits_mount(const struct unit_step *x)
 {
     UNIT_GROUP_EACH (x->t, s) {
-        if (s->resists && s->needs && is_left(x->t, s)) {
+        if (s->has_failed_to_unmount && s->needs && is_left(x->t, s)) {
             return x->now < x->a->stop.kill_at;
         }
     }
@@ -142,30 +142,30 @@ static bool stop_next(const struct unit_step *x)
         report_progress(x, UNIT_REPORT_STOPPING, first->unit.id, " has not stopped");
     }
     if (first && first->is_handler && x->a->stop.handlers_at && !x->a->stop.resists_since) {
-        TURN_WARN(x, "%s has not ended by itself, so it is stopped", first->unit.id);
+        UNIT_STEP_WARN(x, "%s has not ended by itself, so it is stopped", first->unit.id);
     }
     if (first) {
-        turn_act(x, UNIT_ACTION_STOP);
+        unit_step_begin_action(x, UNIT_ACTION_STOP);
     }
     return first;
 }
 
-void stop_take(const struct unit_step *x, enum unit_action action)
+void stop_handle_result(const struct unit_step *x, enum unit_action action)
 {
     if (action == UNIT_ACTION_STOP) {
         const struct retry pace = x->a->start_poll;
 
         UNIT_GROUP_EACH (x->t, s) {
             s->stop_sent_at = s->is_picked ? x->now : s->stop_sent_at;
-            s->resists |= s->is_picked && x->in->has_failed && unit_is(&s->unit, ".mount");
+            s->has_failed_to_unmount |= s->is_picked && x->in->has_failed && unit_has_suffix(&s->unit, ".mount");
         }
-        turn_outdate(x);
+        unit_step_discard_poll(x);
         x->a->start_poll.last_ms = pace.last_ms;
     } else {
         STEP_PRINT(x->a->stop.users, "%s", x->in->text);
     }
     if (action == UNIT_ACTION_KILL_USERS && x->in->text[0] && !x->a->stop.is_stuck) {
-        turn_hurry(x);
+        unit_step_poll_soon(x);
     }
 }
 
@@ -177,7 +177,7 @@ static bool is_stuck(const struct unit_step *x)
 
     p->resists_since = p->resists_since ? p->resists_since : x->now;
     p->is_stuck =
-        x->now >= p->resists_since + STUCK_MS + (x->a->settings.ends_users ? 4 * USERS_MS : 0);
+        x->now >= p->resists_since + STUCK_MS + (x->a->settings.kills_mount_users ? 4 * USERS_MS : 0);
     return p->is_stuck;
 }
 
@@ -210,31 +210,31 @@ static void handle_busy_mount(const struct unit_step *x, const struct unit_slot 
     }
     const bool kills = x->now >= mono_earlier(p->busy_since + USERS_MS, p->kill_at);
 
-    turn_pick(x, mount);
-    if (!x->a->settings.ends_users || (!kills && p->users[0])) {
-        turn_act(x, UNIT_ACTION_NAME_USERS);
+    unit_step_pick(x, mount);
+    if (!x->a->settings.kills_mount_users || (!kills && p->users[0])) {
+        unit_step_begin_action(x, UNIT_ACTION_NAME_USERS);
     } else {
-        turn_act(x, kills ? UNIT_ACTION_KILL_USERS : UNIT_ACTION_END_USERS);
+        unit_step_begin_action(x, kills ? UNIT_ACTION_KILL_USERS : UNIT_ACTION_END_USERS);
     }
 }
 
-static void prove(const struct unit_step *x)
+static void confirm_all_down(const struct unit_step *x)
 {
     struct unit_machine *a = x->a;
 
     rd_assert(a->is_fresh && !find_left(x) && a->stop.is_sealed); /* U6 */
-    turn_do(x, UNIT_ACTION_FORGET_CGROUPS);
-    if (a->stop.is_ordered) {
-        (void)turn_report(x, UNIT_REPORT_DOWN, "%s", "");
+    unit_step_add_action(x, UNIT_ACTION_FORGET_CGROUPS);
+    if (a->stop.is_requested) {
+        (void)unit_step_report(x, UNIT_REPORT_DOWN, "%s", "");
     }
     a->group.is_open = false;
     a->discovery.listed = 0;
-    turn_enter(x, UNIT_PHASE_STANDBY);
+    unit_step_enter_phase(x, UNIT_PHASE_STANDBY);
 }
 
 /* Closes all gates, and returns true if the stop can be proven without another poll. That is not so
  * if there are handler units, because one may have started until now. */
-static bool seal(const struct unit_step *x)
+static bool close_all_gates(const struct unit_step *x)
 {
     bool has_handlers = false;
 
@@ -242,9 +242,9 @@ static bool seal(const struct unit_step *x)
         has_handlers |= s->is_handler;
     }
     x->a->stop.is_sealed = true;
-    turn_do(x, UNIT_ACTION_SEAL);
+    unit_step_add_action(x, UNIT_ACTION_SEAL);
     if (has_handlers) {
-        turn_outdate(x);
+        unit_step_discard_poll(x);
     }
     return !has_handlers;
 }
@@ -261,20 +261,20 @@ static void evaluate_round(const struct unit_step *x)
 
     if (!work && !p->is_sealed) {
         p->handlers_at = p->handlers_at ? p->handlers_at : x->now + HANDLERS_MS;
-        if ((find_left(x) && spares_handlers(x) && x->now < p->handlers_at) || !seal(x)) {
+        if ((find_left(x) && spares_handlers(x) && x->now < p->handlers_at) || !close_all_gates(x)) {
             return;
         }
     }
     const struct unit_slot *left = find_left(x);
     if (!left) {
-        prove(x);
+        confirm_all_down(x);
         return;
     }
     p->is_evaluated = true;
     if (is_stuck(x)) {
         report_stuck(x, &left->unit);
     }
-    if (unit_is(&left->unit, ".mount") && left->stop_sent_at) {
+    if (unit_has_suffix(&left->unit, ".mount") && left->stop_sent_at) {
         handle_busy_mount(x, left);
     }
 }
@@ -287,17 +287,17 @@ void stop_work(const struct unit_step *x)
     discovery_list_cgroups(x);
     if (x->now >= mono_later(p->kill_at, p->sweep_at)) {
         p->sweep_at = x->now + SWEEP_MS;
-        turn_do(x, UNIT_ACTION_KILL);
+        unit_step_add_action(x, UNIT_ACTION_KILL);
     }
-    if (x->in->type == UNIT_EVENT_POLLED && a->silence[0] && is_stuck(x)) {
-        report_progress(x, UNIT_REPORT_STUCK, a->silence, "");
+    if (x->in->type == UNIT_EVENT_POLLED && a->poll_error[0] && is_stuck(x)) {
+        report_progress(x, UNIT_REPORT_STUCK, a->poll_error, "");
     }
-    if (p->is_evaluated && a->has_news) {
+    if (p->is_evaluated && a->has_new_poll) {
         begin_round(x);
     }
     UNIT_GROUP_EACH (x->t, s) {
         if (s->had_processes != s->unit.has_processes) {
-            turn_hurry(x);
+            unit_step_poll_soon(x);
         }
     }
     if (!p->is_evaluated && !a->action && !awaits_set_up(x) && !awaits_leftovers(x) && !stop_next(x) &&

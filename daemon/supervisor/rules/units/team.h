@@ -14,15 +14,15 @@ struct unit_slot {
     /* the name as it was added, maybe an alias; "" if the slot is free */
     char name[UNIT_NAME_SIZE];
     bool is_read;   /* `unit` is valid */
-    bool is_wanted; /* the next poll has to read the unit */
-    bool is_asked;  /* the current poll reads the unit */
+    bool needs_poll; /* the next poll has to read the unit */
+    bool is_in_poll;  /* the current poll reads the unit */
     bool is_picked; /* the current action applies to the unit */
 
     /* Derived from the dependencies */
     bool is_guarded;
     bool is_handler;   /* it is guarded only because the end of a unit starts it */
-    bool is_passing;   /* it exists only while it runs, so it can have no gate */
-    bool is_concerned; /* it is a companion, or would be one if it could be guarded */
+    bool is_transient;   /* it exists only while it runs, so it can have no gate */
+    bool belongs_to_service; /* it is a companion, or would be one if it could be guarded */
     bool is_ordered;   /* `earlier` is known */
     uint32_t earlier;  /* of a named unit: bits for the named units that systemd orders before it */
     uint32_t after;    /* bits for the named units that its gate orders before it */
@@ -31,15 +31,15 @@ struct unit_slot {
 
     /* Used by the state machine */
     bool was_warned, was_gated, had_processes;
-    bool has_stirred; /* its processes have come or gone since it was read */
+    bool has_process_change; /* its processes have come or gone since it was read */
     bool is_started;  /* it was started in this claim */
     bool may_run;     /* it was asked to start after the last poll */
     bool has_run;     /* it was started or seen running, and has not been seen down since */
     bool is_start_pending;     /* its gate may have skipped a start, so that start is repeated */
-    uint64_t runs;    /* needs_runs() when `has_run` was last set */
+    uint64_t runs;    /* needs_hash_of_runs() when `has_run` was last set */
     mono_ms stop_sent_at;  /* when it was asked to stop in this round; or 0 */
-    bool resists;     /* it is a mount, and systemctl has failed to stop it in this round */
-    struct unit_health life;
+    bool has_failed_to_unmount;     /* it is a mount, and systemctl has failed to stop it in this round */
+    struct unit_health health;
 
     struct unit unit;
 };
@@ -60,7 +60,7 @@ struct unit_group {
 
 void unit_group_add_named(struct unit_group *t, const char *name); /* adds the next unit of the file */
 void unit_group_add(struct unit_group *t, const char *name);  /* adds a possible companion */
-/* Parses the output of `systemctl show` for the units with `is_asked`, in their order, and
+/* Parses the output of `systemctl show` for the units with `is_in_poll`, in their order, and
  * recomputes which units are guarded. Returns the first unit that the output lacks, or NULL. */
 const struct unit_slot *unit_group_read(struct unit_group *t, const char *text);
 bool unit_group_is_at_rest(const struct unit_group *t);  /* no guarded unit is known to run */

@@ -25,26 +25,26 @@ struct unit_step {
     struct unit_actions *out;
 };
 
-void turn_do(const struct unit_step *x, enum unit_action type);
-void turn_act(const struct unit_step *x, enum unit_action type);
-void turn_pick(const struct unit_step *x, const struct unit_slot *only);
-void turn_enter(const struct unit_step *x, enum unit_machine_phase phase);
+void unit_step_add_action(const struct unit_step *x, enum unit_action type);
+void unit_step_begin_action(const struct unit_step *x, enum unit_action type);
+void unit_step_pick(const struct unit_step *x, const struct unit_slot *only);
+void unit_step_enter_phase(const struct unit_step *x, enum unit_machine_phase phase);
 /* Discards the result of the last poll of systemd, and schedules the next poll for when no action
  * runs. */
-void turn_outdate(const struct unit_step *x);
+void unit_step_discard_poll(const struct unit_step *x);
 uint64_t unit_poll_timeout_ms(const struct unit_machine *a); /* the timeout of one poll */
-uint64_t turn_pause_ms(const struct unit_machine *a);    /* between two polls, if nothing happens */
-void turn_hurry(const struct unit_step *x);             /* makes the next polls come quickly */
+uint64_t unit_poll_interval_ms(const struct unit_machine *a);    /* between two polls, if nothing happens */
+void unit_step_poll_soon(const struct unit_step *x);             /* makes the next polls come quickly */
 /* Writes to `why` the reason why `systemctl VERB` has failed, from the output in the current
  * event. */
-void turn_explain(const struct unit_step *x, const char *verb, char why[UNIT_WHY_SIZE]);
+void unit_step_explain_error(const struct unit_step *x, const char *verb, char why[UNIT_WHY_SIZE]);
 
 /* Sets the step's report to raftctl, and returns it. It replaces an earlier report of this step. An
  * unchanged report is sent again only if it says fit, unfit or down. */
-struct unit_report *turn_report(const struct unit_step *x, enum unit_report_type news, const char *format,
+struct unit_report *unit_step_report(const struct unit_step *x, enum unit_report_type news, const char *format,
                                   ...) __attribute__((format(printf, 3, 4)));
-bool turn_has(const struct unit_step *x, enum unit_action type);
-#define TURN_WARN(x, ...) (STEP_PRINT((x)->out->warning, __VA_ARGS__), turn_do(x, UNIT_ACTION_WARN))
+bool unit_step_has_action(const struct unit_step *x, enum unit_action type);
+#define UNIT_STEP_WARN(x, ...) (STEP_PRINT((x)->out->warning, __VA_ARGS__), unit_step_add_action(x, UNIT_ACTION_WARN))
 
 /* ---- survey.c. The first two return true if nothing is left to do, and may begin an action
  * ---- */
@@ -59,8 +59,8 @@ void discovery_restart(const struct unit_step *x, bool has_reloaded);
 /* ---- The phases. Each handles the results of its actions, and does its work after each event
  * ---- */
 
-void stop_begin(const struct unit_step *x, mono_ms kill_at, bool is_ordered);
-void stop_take(const struct unit_step *x, enum unit_action action);
+void stop_begin(const struct unit_step *x, mono_ms kill_at, bool is_requested);
+void stop_handle_result(const struct unit_step *x, enum unit_action action);
 void stop_work(const struct unit_step *x);
 mono_ms stop_due(const struct unit_machine *a, mono_ms now);
 
@@ -69,7 +69,7 @@ void standby_work(const struct unit_step *x);
 bool hold_watches(const struct unit_group *t, const struct unit_slot *companion);
 void hold_begin(const struct unit_step *x);
 void hold_pause(const struct unit_step *x);
-void hold_take(const struct unit_step *x, enum unit_action action);
+void hold_handle_result(const struct unit_step *x, enum unit_action action);
 void hold_work(const struct unit_step *x);
 
 #endif

@@ -72,7 +72,7 @@ void desk_run(mono_ms duration)
         calls_ask(&desk.calls);
         rig_run(g, 1);
         for (uint32_t i = 0; i < g->answers_count; i++) {
-            if (calls_own(g->answers[i].token)) {
+            if (calls_owns_token(g->answers[i].token)) {
                 calls_answer(&desk.calls, &g->answers[i]);
             }
         }

@@ -59,7 +59,7 @@ static void a_flood_gets_only_the_share_of_its_lane(void **state)
     spins = 0;
     desk_run(1);
     assert_int_equal(spins, SHARE_STEPS);
-    desk.port->is_resting = true;
+    desk.port->runs_only_urgent = true;
     desk_native(&renewal, desk.port, NATIVE_RENEW, NULL, NULL, lease, 0);
     desk_native(&get, desk.socket, NATIVE_LIST, NULL, NULL, NONE, 0);
     assert_int_equal(desk_failure(&renewal) | desk_failure(&get), 0);
@@ -71,7 +71,7 @@ static void calls_are_counted_on_each_entrance(void **state)
     struct client c;
 
     desk_open(state, 1, 1);
-    for (struct frontend *e = desk.calls.entrances; e < desk.calls.entrances + 2; e++) {
+    for (struct frontend *e = desk.calls.frontends; e < desk.calls.frontends + 2; e++) {
         desk_native(&c, e, NATIVE_PUT, "k", "v", NONE, 0);
         (void)desk_answer(&c);
         desk_native(&c, e, NATIVE_GET, "other", NULL, NONE, 0);

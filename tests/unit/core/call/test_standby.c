@@ -55,7 +55,7 @@ static uint32_t obstacles(uint64_t unrenewed_ms)
     struct standby_facts facts = standby_facts_of(desk.rig->nodes[desk.id], desk.rig->now);
     struct state_kv standby;
 
-    assert_true(state_behind(state_at(desk.rig, desk.id), (const uint8_t *)"a/1", 3, &standby));
+    assert_true(state_candidate_after(state_at(desk.rig, desk.id), (const uint8_t *)"a/1", 3, &standby));
     return standby_obstacles(&facts, &standby, unrenewed_ms);
 }
 
@@ -86,7 +86,7 @@ static void an_evicted_contestant(void **state)
     struct internal_key key;
 
     open_lock(state, true, false);
-    apply_op(candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, STANDBY, &key));
+    apply_op(candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, STANDBY, &key));
     assert_no_standby(STANDBY_EVICTED, "evicted", "is evicted");
 }
 
@@ -117,7 +117,7 @@ static void a_member_that_is_being_removed(void **state)
     struct internal_key key;
 
     open_lock(state, true, false);
-    apply_op(own_leaving_put(MEMBER, NULL, HOLDER, &key));
+    apply_op(leaving_flag_put(MEMBER, NULL, HOLDER, &key));
     assert_no_standby(STANDBY_MEMBER_LEAVES, "unavailable", "is being removed");
 }
 
@@ -136,7 +136,7 @@ static void a_member_whose_disk_hangs(void **state)
     desk_put("k", 0);
     assert_no_standby(STANDBY_MEMBER_BEHIND, "unavailable", "is far behind");
     node_set_disk(desk.rig->nodes[MEMBER], PEER_DISK_STALLED);
-    node_disk(desk.rig->nodes[MEMBER], true);
+    node_set_disk_stalled(desk.rig->nodes[MEMBER], true);
     assert_no_standby(STANDBY_MEMBER_STALLED, "unavailable", "whose disk hangs");
 }
 

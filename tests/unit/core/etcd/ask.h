@@ -29,7 +29,7 @@ static inline struct call *call_of(struct client *c, const char *path, const cha
     struct messages in;
 
     assert_int_equal(read_json(json, m->request, &in, &why), 0);
-    call_feed(call, in.items[0], in.pool);
+    call_add_request(call, in.items[0], in.pool);
     return call;
 }
 

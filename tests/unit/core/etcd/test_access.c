@@ -68,7 +68,7 @@ static int etcd(const struct user *user, const char *path, const char *head, uin
 
     (void)snprintf(json, sizeof json, "%s%" PRIu64 "%s", head, lease, tail);
     assert_int_equal(read_json(json, m->request, &in, &why), 0);
-    call_feed(call, in.items[0], in.pool);
+    call_add_request(call, in.items[0], in.pool);
     call_half_close(call);
     start_as(user, call);
     return desk_failure(&client);
@@ -79,7 +79,7 @@ static uint64_t lease_of(const struct user *user, const char *key)
     start_native(user, NATIVE_GRANT, NULL, (struct admin_request){.ttl_ms = HOUR_MS});
     uint64_t lease = strtoull(desk_answer(&client) + strlen("{\"lease\":\""), NULL, 16);
 
-    assert_true(lease > 0 && lease < STATE_LEASE_ID_DRAWN);
+    assert_true(lease > 0 && lease < STATE_LEASE_ID_RANDOM_LIMIT);
     assert_int_equal(key ? native(user, NATIVE_PUT, key, lease) : 0, 0);
     return lease;
 }

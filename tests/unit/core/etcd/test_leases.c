@@ -74,7 +74,7 @@ static void feed(uint64_t id)
     Etcd__LeaseId *request = etcd_new(&pool, TYPE(lease_id));
 
     request->id = (int64_t)id;
-    call_feed(c.call, request, pool);
+    call_add_request(c.call, request, pool);
 }
 
 static void lose_quorum(void)
@@ -373,7 +373,7 @@ static void lock(struct client *client, uint64_t lease)
 
     request->name = (ProtobufCBinaryData){1, name};
     request->lease = (int64_t)lease;
-    call_feed(call, request, pool);
+    call_add_request(call, request, pool);
     desk_start(client, call);
     desk_run(50);
 }
@@ -428,8 +428,8 @@ static unsigned ask_as_lavinmq(const char *path, uint64_t lease)
     Etcd__LeaseId *request = etcd_new(&pool, &etcd__lease_id__descriptor);
 
     request->id = (int64_t)lease;
-    call->moves_on = true;
-    call_feed(call, request, pool);
+    call->retries_elsewhere = true;
+    call_add_request(call, request, pool);
     call_half_close(call);
     desk_start(&c, call);
     desk_until(!c.call);

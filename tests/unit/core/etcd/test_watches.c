@@ -119,7 +119,7 @@ static void *feed(Etcd__WatchRequest__RequestUnionCase kind, const ProtobufCMess
 
     request->request_union_case = kind;
     request->create_request = etcd_new(&pool, type); /* all kinds share this place */
-    call_feed(c.call, request, pool);
+    call_add_request(c.call, request, pool);
     return request->create_request;
 }
 

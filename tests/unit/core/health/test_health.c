@@ -49,7 +49,7 @@ static struct health judge(const struct health_facts *facts, struct buf *line)
 {
     struct problem_list problems = {0};
 
-    health_find(facts, &problems);
+    health_find_problems(facts, &problems);
     return health_evaluate(facts, &problems, line);
 }
 
@@ -156,14 +156,14 @@ static void a_missing_link_is_named(void **state)
 
     (void)state;
     s.members[2].name = "web3";
-    s.members[1].lacks = 4;
-    s.facts.unlinked = 1;
+    s.members[1].missing_links = 4;
+    s.facts.tolerance_lost_to_links = 1;
     expect(&s, HEALTH_DEGRADED, 0,
            "degraded: 3 voters, tolerates no failure; node 2 cannot reach web3");
     s = well(5);
-    s.members[1].lacks = 4 | 8 | 16;
-    s.members[2].lacks = 2 | 8 | 16;
-    s.facts.unlinked = 1;
+    s.members[1].missing_links = 4 | 8 | 16;
+    s.members[2].missing_links = 2 | 8 | 16;
+    s.facts.tolerance_lost_to_links = 1;
     expect(&s, HEALTH_DEGRADED, 1,
            "degraded: 5 voters, tolerates 1 failure; node 2 and node 3 cannot reach each other; "
            "node 2 cannot reach node 4; node 2 cannot reach node 5; node 3 cannot reach node 4; "
@@ -177,7 +177,7 @@ static void a_hand_over_is_no_fault(void **state)
     (void)state;
     s.facts.state = "handing_over";
     s.facts.leader_known = false;
-    s.facts.moves = true;
+    s.facts.is_leadership_moving = true;
     s.facts.reason = "hands over to node 2";
     expect(&s, HEALTH_HEALTHY, 1, "healthy: 3 voters, tolerates 1 failure; hands over to node 2");
     silence(&s, 2, 1000);
@@ -236,12 +236,12 @@ static void a_member_that_could_not_return_is_named(void **state)
     struct situation s = well(3);
 
     (void)state;
-    s.facts.unlinked = 1;
-    s.members[1].no_return = "it is late";
+    s.facts.tolerance_lost_to_links = 1;
+    s.members[1].tls_fault = "it is late";
     expect(&s, HEALTH_DEGRADED, 0,
            "degraded: 3 voters, tolerates no failure; node 2 cannot make a new connection: it is "
            "late");
-    s.members[0].no_return = s.members[2].no_return = "it is late";
+    s.members[0].tls_fault = s.members[2].tls_fault = "it is late";
     s.facts.leader_known = false;
     expect(&s, HEALTH_NO_LEADER, 0,
            "NO LEADER: 3 of 3 voters reachable; no member can make a new connection: on each, it "

@@ -39,7 +39,7 @@ static void tell(void *arg, const struct past_problem *past, const struct proble
 
 static void look(void)
 {
-    past_problems_follow(&w.h, &(struct past_scan){&w.list, SELF, w.now, w.wall_ms, tell, NULL});
+    past_problems_update(&w.h, &(struct past_scan){&w.list, SELF, w.now, w.wall_ms, tell, NULL});
 }
 
 static void pass(uint64_t ms)

@@ -87,7 +87,7 @@ static void an_evicted_holder_is_told_and_may_write_and_release(void **state)
     assert_has(desk_answer(ask(NATIVE_REVOKE, NULL, LEASE(1))), "\"deleted\":1,");
     assert_has(c.text, "\"released\":\"a\"");
     (void)desk_answer(&waiter);
-    assert_int_equal(own_is_evicted(state_now(), 1), false);
+    assert_int_equal(lease_is_evicted(state_now(), 1), false);
 }
 
 static struct state_answer *range_of_all(struct state_query query)
@@ -113,14 +113,14 @@ static void no_client_sees_the_key_of_an_eviction(void **state)
     struct internal_key own;
     struct client stream;
 
-    (void)candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, 1, &own);
+    (void)candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, 1, &own);
     open_line(state, HOUR_MS);
     const struct state_query queries[] = {
         {0}, {.limit = 2}, {.revision = state_revision(state_now())}};
     desk_native(&stream, desk.socket, NATIVE_WATCH, "", NULL,
                 (struct admin_request){.prefix = true}, 0);
     (void)desk_answer(ask(NATIVE_EVICT, "a", NONE));
-    assert_true(own_is_evicted(state_now(), 1) && state_lock_queue_count(state_now()) == 1);
+    assert_true(lease_is_evicted(state_now(), 1) && state_lock_queue_count(state_now()) == 1);
     assert_int_equal(state_keys(state_now()), 2);
     assert_null(strstr(desk_answer(ask(NATIVE_LIST, NULL, NONE)), "raftd"));
     assert_has(desk_answer(ask(NATIVE_LEASES, NULL, LEASE(1))), "\"keys\":[\"a/1\"]");
@@ -176,8 +176,8 @@ static void a_loss_evicts_all_contestants(void **state)
     assert_true(state_revision(s) == 1000 && state_keys(s) == KEYS);
     apply(&w, (struct state_op){.type = STATE_OP_GRANT, .lease = 6, .ttl_s = 9});
     for (uint64_t id = 1; id <= 6; id++) {
-        assert_int_equal(own_is_evicted(s, id), id <= 3);
-        assert_int_equal(own_is_outdated(s, id), id <= 5);
+        assert_int_equal(lease_is_evicted(s, id), id <= 3);
+        assert_int_equal(lease_predates_loss(s, id), id <= 5);
     }
     world_done(&w);
 }

@@ -145,7 +145,7 @@ static void write_later(struct client *c)
     if (delayed) {
         check(apply(blob_take(&delayed), NULL).code == (holds(delayed_fence) ? 0 : -RD_ECONFLICT));
     }
-    check(lock_admits(s, r.lock, r.fence, why, sizeof why) == holds(r.fence));
+    check(lock_fence_matches(s, r.lock, r.fence, why, sizeof why) == holds(r.fence));
     if (holds(r.fence)) {
         check(native_txn(&r, STATE_OP_PUT, s, &txn) == 0);
         delayed = blob_copy(txn.data, txn.size);

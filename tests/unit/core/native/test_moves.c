@@ -47,7 +47,7 @@ static void enter(uint64_t lease, raft_id member, bool yields, uint64_t ttl_s)
 static void evict(uint64_t lease)
 {
     struct internal_key key;
-    const struct state_op put = candidate_flag_op(STATE_OP_PUT, OWN_EVICTED, lease, &key);
+    const struct state_op put = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, lease, &key);
 
     apply(state_txn_of(NULL, &put));
 }
@@ -66,7 +66,7 @@ static const char *line_text(void)
 
         size += (size_t)snprintf(text + size, sizeof text - size, "%u%s%s", (unsigned)kv.lease,
                                  marks.is_asked ? "!" : "", marks.is_starting ? "*" : "");
-    } while (state_behind(state_now(), kv.key, kv.key_size, &kv));
+    } while (state_candidate_after(state_now(), kv.key, kv.key_size, &kv));
     return text;
 }
 
@@ -570,7 +570,7 @@ static void enter_noted(uint64_t lease, uint64_t setup, uint32_t flags)
     const struct status_record n = {.lease = lease,
                            .flags = CANDIDATE_SERVICE | flags,
                            .member = (raft_id)lease,
-                           .setup = setup,
+                           .setup_hash = setup,
                            .name = cursor_over("a", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
@@ -728,8 +728,8 @@ static void the_difference_is_named(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *own = cases[i][0] ? cases[i][0] : "";
         const struct status_record notes[] = {
-            {.setup = cases[i][0] != NULL, .parts = cursor_over(own, strlen(own))},
-            {.setup = USUAL, .parts = cursor_over(cases[i][1], strlen(cases[i][1]))}};
+            {.setup_hash = cases[i][0] != NULL, .setup_parts = cursor_over(own, strlen(own))},
+            {.setup_hash = USUAL, .setup_parts = cursor_over(cases[i][1], strlen(cases[i][1]))}};
         struct buf text = BUF_INIT;
         struct jw json = jw_open(&text);
 

@@ -131,7 +131,7 @@ static void a_note_without_units_keeps_its_stored_bytes(void **state)
     const struct status_record note = {.lease = 1,
                               .flags = CANDIDATE_SERVICE,
                               .member = 3,
-                              .setup = 4,
+                              .setup_hash = 4,
                               .name = cursor_over("a", 1),
                               .why = cursor_over("w", 1)};
     struct buf memory = BUF_INIT;

@@ -118,13 +118,13 @@ static void put(struct rig_disk *d, const struct state_rows *rows, const struct 
 void disk_checkpoint(struct rig_disk *d, const struct node_checkpoint *checkpoint)
 {
     if (checkpoint->is_staged) {
-        if (checkpoint->anew) {
+        if (checkpoint->replaces_all) {
             state_rows_clear(&d->staged);
         }
         state_rows_append(&d->staged, &checkpoint->rows);
         return;
     }
-    if (checkpoint->anew || checkpoint->takes_staged) {
+    if (checkpoint->replaces_all || checkpoint->takes_staged) {
         rows_clear(d);
     }
     if (checkpoint->takes_staged) {

@@ -119,7 +119,7 @@ void rig_forget_answers(struct rig *g)
     for (uint32_t i = 0; i < g->answers_count; i++) {
         mem_free(g->answers[i].change);
         mem_free(g->answers[i].leases);
-        answer_free(g->answers[i].found);
+        answer_free(g->answers[i].results);
     }
     g->answers_count = 0;
 }
@@ -404,7 +404,7 @@ static void take_answers(struct rig *g, raft_id id, struct node_out *out)
         g->answers[g->answers_count++] = out->answers[i];
         out->answers[i].change = NULL; /* the fixture owns them now */
         out->answers[i].leases = NULL;
-        out->answers[i].found = NULL;
+        out->answers[i].results = NULL;
     }
 }
 
@@ -654,7 +654,7 @@ const struct node_answer *rig_answer(const struct rig *g, uint64_t token)
     for (uint32_t i = 0; i < g->answers_count; i++) {
         if (g->answers[i].token == token) {
             assert_null(found); /* exactly one answer, and none after it */
-            found = g->answers[i].more ? NULL : &g->answers[i];
+            found = g->answers[i].is_progress ? NULL : &g->answers[i];
         }
     }
     return found;
@@ -720,7 +720,7 @@ uint32_t rig_told(const struct rig *g, uint64_t token, enum peer_change_step ste
 
     for (uint32_t i = 0; i < g->answers_count; i++) {
         const struct node_answer *a = &g->answers[i];
-        count += a->token == token && a->more && (step == 0 || a->change->step == step);
+        count += a->token == token && a->is_progress && (step == 0 || a->change->step == step);
     }
     return count;
 }

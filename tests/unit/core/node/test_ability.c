@@ -14,7 +14,7 @@ static struct node_health health_at(const struct rig *g, raft_id id)
 static void say_disk(struct rig *g, raft_id id, enum peer_disk disk)
 {
     node_set_disk(g->nodes[id], disk);
-    node_disk(g->nodes[id], disk == PEER_DISK_STALLED);
+    node_set_disk_stalled(g->nodes[id], disk == PEER_DISK_STALLED);
     g->woken[id] = true;
     rig_run(g, SLACK_MS);
 }
@@ -70,7 +70,7 @@ static void all_members_count_alike(void **state)
     succeeds(g, submit(g, 1, put_of("k", 0)));
     rig_run(g, LAG_MS + SLACK_MS);
     for (raft_id id = 1; id <= 3; id++) {
-        assert_memory_equal(&((struct raft_tally){.reachable = 3, .able = 2, .healthy = 1}),
+        assert_memory_equal(&((struct raft_tally){.reachable = 3, .writable = 2, .healthy = 1}),
                             &((struct raft_tally[]){health_at(g, id).tally}),
                             sizeof(struct raft_tally));
         assert_false(node_is_unwritable(g->nodes[id], g->now));
@@ -116,7 +116,7 @@ static void a_leader_gives_way_for_a_write_but_not_for_a_probe(void **state)
 
     say_disk(g, leader, PEER_DISK_STALLED);
     assert_true(rig_public(g, leader).is_leader);
-    assert_int_equal(health_at(g, leader % 3 + 1).tally.able, 2);
+    assert_int_equal(health_at(g, leader % 3 + 1).tally.writable, 2);
     g->disk_held[leader % 3 + 1] = g->disk_held[(leader + 1) % 3 + 1] = false;
     succeeds(g, submit(g, leader, put_of("k", 0)));
     assert_int_not_equal(rig_leader(g), leader);

@@ -265,7 +265,7 @@ static void all_voters_learn_why(void **state)
 
     for (int ms = 0; ms < AT_ONCE_MS; ms++) {
         for (raft_id id = 1; id <= 3; id++) {
-            node_witness(g->nodes[id], &histories[id]);
+            node_update_leader_history(g->nodes[id], &histories[id]);
         }
         node_application_end(g->nodes[1], &apps[1][0], APPLICATION_FAILED);
         g->woken[1] = true;

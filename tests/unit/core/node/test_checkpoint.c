@@ -52,7 +52,7 @@ static void a_node_with_a_checkpointed_state_replays_nothing(void **state)
     assert_true(node_checkpoint_wanted(g.nodes[1]));
     assert_true(node_checkpoint_bytes(g.nodes[1]) > 0);
     const struct node_checkpoint *f = node_checkpoint_take(g.nodes[1]);
-    assert_true(f->anew);
+    assert_true(f->replaces_all);
     assert_false(node_checkpoint_wanted(g.nodes[1]));
     struct node *n = born();
     assert_int_equal(restore(&g, n, f, g.disks[1].entries_count), 0);
@@ -82,7 +82,7 @@ static void a_checkpoint_that_is_not_of_this_log_is_refused(void **state)
     n = born();
     f.position.digest++;
     assert_int_equal(restore(&g, n, &f, f.position.at.index), -RD_ECORRUPT);
-    node_restore_anew(n);
+    node_restore_empty_state(n);
     assert_int_equal(state_index(node_state(n)), 0);
     node_free(n);
     rig_done(&g);
@@ -152,7 +152,7 @@ static void entries_that_the_own_log_lacks_are_not_checkpointed(void **state)
     rig_run(&g, 50);
     assert_true(node_checkpoint_wanted(g.nodes[1]));
     const struct node_checkpoint *f = node_checkpoint_take(g.nodes[1]);
-    assert_false(f->anew);
+    assert_false(f->replaces_all);
     assert_in_range(f->rows.count, 2, 3); /* the key, the request */
     rig_done(&g);
 }
@@ -169,7 +169,7 @@ static void the_next_checkpoint_has_what_a_failed_one_had(void **state)
     node_checkpoint_failed(g.nodes[1]);
     struct node *n = born();
     const struct node_checkpoint *f = node_checkpoint_take(g.nodes[1]);
-    assert_true(f->anew);
+    assert_true(f->replaces_all);
     assert_int_equal(restore(&g, n, f, g.disks[1].entries_count),
                      0); /* each key once, with its current value */
     assert_true(state_digest(node_state(n)) == state_digest(node_state(g.nodes[1])));

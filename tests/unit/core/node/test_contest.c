@@ -25,7 +25,7 @@ static struct lock_queue_entry enter(struct rig *g, const char *name, uint64_t l
     struct lock_queue_entry c = contest_of(name, lease);
 
     lock_queue_entered(&c,
-                    succeeds(g, transact(g, 1, lock_queue_enter(&c, value, strlen(value), 0)))->found);
+                    succeeds(g, transact(g, 1, lock_queue_enter(&c, value, strlen(value), 0)))->results);
     return c;
 }
 
@@ -88,7 +88,7 @@ static void the_longest_name_fits_with_a_new_lease(void **state)
     lock_queue_init(&c, name, sizeof name, STATE_LEASE_ID_MAX);
     assert_string_equal((const char *)c.own.bytes + sizeof name, "/7fffffffffffffff");
     assert_code(rig_wait(g, transact(g, 1, lock_queue_enter(&c, NULL, 0, 0))), -RD_ENO_LEASE);
-    lock_queue_entered(&c, succeeds(g, transact(g, 1, lock_queue_enter(&c, NULL, 0, 2)))->found);
+    lock_queue_entered(&c, succeeds(g, transact(g, 1, lock_queue_enter(&c, NULL, 0, 2)))->results);
     assert_int_equal(look(g, &c), LOCK_QUEUE_HOLDS);
     run_until(g, look(g, &c) == -RD_ENO_LEASE);
 }
@@ -116,7 +116,7 @@ static void an_overtaken_attempt_spares_the_key_of_the_winner(void **state)
     struct lock_queue_entry second = enter(g, "m", 1, "");
     assert_int_equal(look(g, &second), LOCK_QUEUE_HOLDS);
     rig_cut(g, 3, false);
-    lock_queue_entered(&first, succeeds(g, token)->found);
+    lock_queue_entered(&first, succeeds(g, token)->results);
     assert_int_equal(leave(g, &first), -RD_ECONFLICT);
     assert_int_equal(look(g, &second), LOCK_QUEUE_HOLDS);
 }

@@ -43,7 +43,7 @@ static bool names_pair(const struct rig *g, raft_id at, raft_id from, raft_id to
     struct node_links links;
 
     node_links_get(g->nodes[at], &health, &links);
-    return mesh_lacks(&links.mesh, MESH_LASTING, from, to);
+    return mesh_lacks_link(&links.mesh, MESH_LASTING, from, to);
 }
 
 static void a_follower_says_that_it_cannot_reach_its_leader(void **state)

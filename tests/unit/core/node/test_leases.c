@@ -241,7 +241,7 @@ static void a_reply_to_an_earlier_process_is_ignored(void **state)
 
     *msg.leases =
         (struct peer_leases){.process = rig_process(g, 2) - 2, .is_reply = true, .count = 1};
-    msg.leases->items[0] = (struct peer_lease){.seq = 1, .id = 1, .keep = true, .ttl_s = 2};
+    msg.leases->items[0] = (struct peer_lease){.seq = 1, .id = 1, .renews = true, .ttl_s = 2};
     node_message(g->nodes[2], 1, &msg);
     assert_int_equal(item_of(g, token).ttl_s, 0);
 }
@@ -549,7 +549,7 @@ static void an_entry_has_at_most_8192_renewals(void **state)
         struct peer_msg msg = {.type = PEER_LEASES, .leases = mem_zalloc(peer_leases_size(1024))};
 
         for (; id <= 8193 && msg.leases->count < 1024; id++) {
-            msg.leases->items[msg.leases->count++] = (struct peer_lease){.id = id, .keep = true};
+            msg.leases->items[msg.leases->count++] = (struct peer_lease){.id = id, .renews = true};
         }
         node_message(g->nodes[2], 1, &msg);
     }

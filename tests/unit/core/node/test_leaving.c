@@ -9,14 +9,14 @@ static struct peer_change drain_for(struct rig *g, uint32_t ttl_s)
 {
     struct peer_change c = change_of(PEER_CHANGE_REMOVE, 3);
     struct internal_key key;
-    const struct state_op put = own_leaving_put(3, node_member_store(g->nodes[2], 3), MARK, &key);
+    const struct state_op put = leaving_flag_put(3, node_member_store(g->nodes[2], 3), MARK, &key);
 
     (void)succeeds(
         g, submit(g, 1,
                   state_txn_of(NULL, &(struct state_op){
                                          .type = STATE_OP_GRANT, .lease = MARK, .ttl_s = ttl_s})));
     (void)succeeds(g, transact(g, 2, state_txn_of(NULL, &put)));
-    c.drained_at = own_leaving_since(state_at(g, 2), 3);
+    c.drained_at = leaving_flag_revision(state_at(g, 2), 3);
     assert_true(c.drained_at);
     return c;
 }
@@ -42,7 +42,7 @@ static void ask_in_vain(struct rig *g, const struct peer_change *c)
     g->drop = drop_removals;
     rig_change(g, 2, TOKEN, c, (mono_ms)10 * TTL_MS);
     rig_run(g, (mono_ms)2 * TTL_MS);
-    assert_int_equal(own_leaving_lease(state_at(g, 1), 3), MARK);
+    assert_int_equal(leaving_flag_lease(state_at(g, 1), 3), MARK);
 }
 
 static void the_drain_lasts_as_long_as_the_removal(void **state)
@@ -117,7 +117,7 @@ static void the_next_member_with_that_id_is_not_drained(void **state)
     assert_code(rig_do(g, 2, &c), 0);
     rig_empty(g, 3);
     assert_code(rig_do(g, 2, &add), 0);
-    assert_int_equal(own_leaving_lease(state_at(g, 1), 3), MARK);
+    assert_int_equal(leaving_flag_lease(state_at(g, 1), 3), MARK);
     assert_false(node_is_leaving(g->nodes[1], 3));
 }
 

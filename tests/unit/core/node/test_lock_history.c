@@ -166,13 +166,13 @@ static void test_each_cause_and_gap(void **state)
     leave(2, LOCK_END_DIED);
     now = 30;
     leave(3, LOCK_END_CHECK_FAILED);
-    mark(4, OWN_ASKED);
+    mark(4, CANDIDATE_FLAG_ASKED);
     now = 40;
     leave(4, LOCK_END_RELEASED);
-    mark(5, OWN_EVICTED);
+    mark(5, CANDIDATE_FLAG_EVICTED);
     now = 50;
     leave(5, LOCK_END_EXPIRED);
-    mark(6, OWN_ASKED);
+    mark(6, CANDIDATE_FLAG_ASKED);
     now = 60;
     leave(6, LOCK_END_DIED);
     now = 20070;
@@ -197,8 +197,8 @@ static void test_an_evicted_waiter_does_not_run(void **state)
     for (uint64_t lease = 1; lease <= 3; lease++) {
         enter("m", lease);
     }
-    mark(1, OWN_EVICTED);
-    mark(2, OWN_EVICTED);
+    mark(1, CANDIDATE_FLAG_EVICTED);
+    mark(2, CANDIDATE_FLAG_EVICTED);
     leave(1, LOCK_END_EXPIRED);
     leave(2, LOCK_END_RELEASED);
     assert_string_equal(changes("m"), "0 1 acquired, 0 2 evicted, 0 3 evicted");

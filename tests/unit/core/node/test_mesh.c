@@ -58,8 +58,8 @@ static void all_members_know_the_link_that_is_missing(void **state)
     rig_run(g, SLACK_MS);
     assert_all_tolerate(g, 0);
     const struct node_links links = links_at(g, 3);
-    assert_true(mesh_lacks(&links.mesh, MESH_LASTING, 2, 3) && !links.is_unsettled);
-    assert_false(mesh_lacks(&links.mesh, MESH_NOW, 3, 2));
+    assert_true(mesh_lacks_link(&links.mesh, MESH_LASTING, 2, 3) && !links.is_unsettled);
+    assert_false(mesh_lacks_link(&links.mesh, MESH_NOW, 3, 2));
     is_blocked[2][3] = false;
     rig_run(g, 60);
     assert_int_equal(links_at(g, 1).tolerates, 1);
@@ -86,12 +86,12 @@ static void the_time_in_which_a_member_was_down_does_not_count(void **state)
     rig_kill(g, 3);
     rig_run(g, 2 * (mono_ms)LASTING_MS);
     struct node_links links = links_at(g, 1);
-    assert_false(mesh_lacks(&links.mesh, MESH_NOW, 2, 3));
+    assert_false(mesh_lacks_link(&links.mesh, MESH_NOW, 2, 3));
     is_blocked[2][3] = true;
     rig_restart(g, 3);
     rig_run(g, LASTING_MS / 2);
     links = links_at(g, 1);
-    assert_true(mesh_lacks(&links.mesh, MESH_NOW, 2, 3) && links.tolerates == 2);
+    assert_true(mesh_lacks_link(&links.mesh, MESH_NOW, 2, 3) && links.tolerates == 2);
 }
 
 /* Node 2 reaches a majority, but each of the others may have a longer log. */
@@ -133,7 +133,7 @@ static void a_link_to_a_stalled_voter_is_worth_less(void **state)
     block(g, 2, 3);
     block(g, 4, 5);
     node_set_disk(g->nodes[5], PEER_DISK_STALLED);
-    node_disk(g->nodes[5], true);
+    node_set_disk_stalled(g->nodes[5], true);
     g->woken[5] = true;
     rig_run(g, LASTING_MS + SLACK_MS);
     assert_int_equal(rig_do(g, 1, &(struct peer_change){.kind = PEER_CHANGE_TRANSFER})->change->to,

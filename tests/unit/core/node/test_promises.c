@@ -10,7 +10,7 @@ static struct peer_promises *memory_in(struct peer_hello *hello, raft_id id)
 
     for (uint32_t i = 0; i < hello->bindings_count; i++) {
         if (hello->bindings[i].id == id) {
-            return &hello->bindings[i].seen;
+            return &hello->bindings[i].promises;
         }
     }
     fail_msg("node %u is not in the hello of node %u", id, hello->id);

@@ -109,7 +109,7 @@ static void each_kind_of_write_has_its_part_of_the_reserve(void **state)
     for (struct state_kv kv = state_lock_queue(state_at(g, 1), "m", 1).first;
          state_bytes(state_at(g, 1)) <= QUOTA + RESERVE;) {
         succeeds(g, submit(g, 1, eviction_txn(&kv)));
-        assert_true(state_behind(state_at(g, 1), kv.key, kv.key_size, &kv));
+        assert_true(state_candidate_after(state_at(g, 1), kv.key, kv.key_size, &kv));
     }
 }
 

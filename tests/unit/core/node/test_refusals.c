@@ -219,7 +219,7 @@ static void only_a_lone_voter_reports_calls_that_go_on(void **state)
         rig_grow(&g, voters, voters);
         for (int call = 0; call < 5; call++) {
             rig_run(&g, 1); /* an idle node has not read the clock */
-            node_called(g.nodes[1], "10.0.0.2");
+            node_dialed_by_stranger(g.nodes[1], "10.0.0.2");
             assert_int_equal(strstr(reason(&g, 1), "two clusters") != NULL,
                              voters == 1 && call > 2);
             rig_run(&g, PEER_DIAL_MS);

@@ -410,7 +410,7 @@ static void a_removal_that_moves_locks_comes_first(void **state)
     struct rig g;
 
     grow(&g, 3, 2);
-    const struct state_op flag = own_leaving_put(4, node_member_store(g.nodes[1], 4), 7, &key);
+    const struct state_op flag = leaving_flag_put(4, node_member_store(g.nodes[1], 4), 7, &key);
     (void)succeeds(&g, submit(&g, 1, state_txn_of(NULL, &grant)));
     (void)succeeds(&g, transact(&g, 1, state_txn_of(NULL, &flag)));
     rig_kill(&g, 3);

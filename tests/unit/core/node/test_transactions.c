@@ -24,11 +24,11 @@ static void a_follower_answers_after_its_own_apply(void **state)
         assert_null(rig_answer(g, tokens[i]));
     }
     g->drop = NULL;
-    const struct state_answer *found = succeeds(g, tokens[0])->found;
+    const struct state_answer *found = succeeds(g, tokens[0])->results;
     assert_int_equal(found->keys_count, 1);
     assert_memory_equal(answer_key(found, 0).value, "old", 3);
-    assert_int_equal(succeeds(g, tokens[1])->found->steps_count, 1);
-    assert_null(succeeds(g, tokens[2])->found);
+    assert_int_equal(succeeds(g, tokens[1])->results->steps_count, 1);
+    assert_null(succeeds(g, tokens[2])->results);
 }
 
 static void only_the_origin_gets_the_commit_index_at_once(void **state)
@@ -166,8 +166,8 @@ static void a_large_delete_has_parts_and_one_answer(void **state)
         succeeds(g, transact(g, 2, delete_of(STATE_IN_PARTS | STATE_PREVIOUS)));
     assert_int_equal(a->result.deleted, 20001);
     assert_int_equal(a->result.revision, revision + 3);
-    assert_int_equal(a->found->steps_count, 3);
-    assert_int_equal(a->found->keys_count, 20001);
+    assert_int_equal(a->results->steps_count, 3);
+    assert_int_equal(a->results->keys_count, 20001);
     assert_int_equal(state_keys(state_at(g, 2)), 0);
 }
 

@@ -493,7 +493,7 @@ static void a_memory_of_promises_counts_when_a_member_lists_its_sender(void **st
     start(&g);
     struct peer_hello hello = outsider(&g, REMOVED);
     assert_int_equal(hello.bindings[1].id, 2);
-    hello.bindings[1].seen = (struct peer_promises){.process = 1, .term = 50};
+    hello.bindings[1].promises = (struct peer_promises){.process = 1, .term = 50};
     greet(&g, 2, &hello);
     assert_int_equal(node_end(g.nodes[2])->fatal, 0);
     node_out_clear(g.nodes[2]);
@@ -511,7 +511,7 @@ static void a_node_that_starts_believes_any_memory(void **state)
 
     start(&g);
     struct peer_hello hello = outsider(&g, REMOVED);
-    hello.bindings[1].seen = (struct peer_promises){.process = 1, .term = 50};
+    hello.bindings[1].promises = (struct peer_promises){.process = 1, .term = 50};
     rig_cut(&g, 2, true);
     rig_restart(&g, 2);
     greet(&g, 2, &hello);

@@ -408,7 +408,7 @@ static void stall(struct rig *g, raft_id id)
     rig_write(g, id, 1, "k", "v", 20000); /* in the commit that hangs */
     rig_run(g, 10);
     node_begin(g->nodes[id], g->now, 0);
-    node_disk(g->nodes[id], true);
+    node_set_disk_stalled(g->nodes[id], true);
 }
 
 /* The others have the entries that it sent. One of them is asked to take over, and writes continue
@@ -452,7 +452,7 @@ static void a_leader_with_a_hanging_disk_steps_down_without_a_successor(void **s
     g.disk_held[1] = false;
     rig_run(&g, 1);
     node_begin(g.nodes[1], g.now, 0);
-    node_disk(g.nodes[1], false);
+    node_set_disk_stalled(g.nodes[1], false);
     assert_int_equal(rig_leader(&g), 1);
     rig_run(&g, 10);
     assert_int_equal(rig_answer(&g, 1)->code, 0);

@@ -170,7 +170,7 @@ static void removed_servers_are_listed_by_the_leader(void **state)
     struct rig g;
 
     rig_lead(&g);
-    assert_false(raft_leaving(g.r, 0, &id, &address));
+    assert_false(raft_removed_peer_at(g.r, 0, &id, &address));
     for (raft_id added = 4; added <= 5; added++) {
         raft_index index = added * 2 - 5; /* 3, 5: added; 4, 6: removed */
         assert_int_equal(ask(&g, RAFT_CHANGE_ADD, added, false), 0);
@@ -181,13 +181,13 @@ static void removed_servers_are_listed_by_the_leader(void **state)
         acknowledge(&g, 2, 1, index + 1);
     }
     for (uint32_t i = 0; i < 2; i++) {
-        assert_true(raft_leaving(g.r, i, &id, &address));
+        assert_true(raft_removed_peer_at(g.r, i, &id, &address));
         assert_int_equal(id, 4 + i);
         assert_string_equal(address, i ? "n5:1" : "n4:1");
     }
-    assert_false(raft_leaving(g.r, 2, &id, &address));
+    assert_false(raft_removed_peer_at(g.r, 2, &id, &address));
     rig_hear(&g, (struct raft_msg){.type = RAFT_MSG_APPEND_REPLY, .from = 2, .term = 9});
-    assert_false(raft_leaving(g.r, 0, &id, &address)); /* no longer the leader */
+    assert_false(raft_removed_peer_at(g.r, 0, &id, &address)); /* no longer the leader */
     rig_done(&g);
 }
 

@@ -181,11 +181,11 @@ static void agreement_is_found_by_term(void **state)
     for (size_t i = 0; i < sizeof terms / sizeof terms[0]; i++) {
         add(&l, d, terms[i], "e");
     }
-    assert_int_equal(rlog_agree(&l, 6, 5), 6);
-    assert_int_equal(rlog_agree(&l, 6, 4), 5);
-    assert_int_equal(rlog_agree(&l, 6, 2), 3);
-    assert_int_equal(rlog_agree(&l, 100, 9), 6);
-    assert_int_equal(rlog_agree(&l, 4, 0), 0);
+    assert_int_equal(rlog_last_possible_match(&l, 6, 5), 6);
+    assert_int_equal(rlog_last_possible_match(&l, 6, 4), 5);
+    assert_int_equal(rlog_last_possible_match(&l, 6, 2), 3);
+    assert_int_equal(rlog_last_possible_match(&l, 100, 9), 6);
+    assert_int_equal(rlog_last_possible_match(&l, 4, 0), 0);
     rlog_done(&l);
 }
 
@@ -357,13 +357,13 @@ static void agreement_ends_at_the_base(void **state)
     add_six(&l, d);
     struct raft_point p = point_at(d, 4);
     rlog_trim(&l, &p);
-    assert_int_equal(rlog_agree(&l, 6, 5), 6);
-    assert_int_equal(rlog_agree(&l, 6, 3), 5);
-    assert_int_equal(rlog_agree(&l, 6, 2), 4); /* what is trimmed cannot be compared */
-    assert_int_equal(rlog_agree(&l, 5, 0), 4);
-    assert_int_equal(rlog_agree(&l, 4, 0), 4);
-    assert_int_equal(rlog_agree(&l, 2, 9), 2); /* below the base: the index that was given */
-    assert_int_equal(rlog_agree(&l, 0, 0), 0);
+    assert_int_equal(rlog_last_possible_match(&l, 6, 5), 6);
+    assert_int_equal(rlog_last_possible_match(&l, 6, 3), 5);
+    assert_int_equal(rlog_last_possible_match(&l, 6, 2), 4); /* what is trimmed cannot be compared */
+    assert_int_equal(rlog_last_possible_match(&l, 5, 0), 4);
+    assert_int_equal(rlog_last_possible_match(&l, 4, 0), 4);
+    assert_int_equal(rlog_last_possible_match(&l, 2, 9), 2); /* below the base: the index that was given */
+    assert_int_equal(rlog_last_possible_match(&l, 0, 0), 0);
     rlog_done(&l);
 }
 

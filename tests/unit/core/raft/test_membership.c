@@ -185,7 +185,7 @@ static void make(struct raft_membership *m, enum raft_change_kind kind, raft_id 
     struct raft_change c = change(kind, id);
     struct raft_reason why;
 
-    assert_int_equal(membership_refuses(m, &c, &why), 0);
+    assert_int_equal(membership_check_change(m, &c, &why), 0);
     membership_apply(m, &c, index);
 }
 
@@ -193,7 +193,7 @@ static int refusal(const struct raft_membership *m, enum raft_change_kind kind, 
 {
     struct raft_change c = change(kind, id);
     struct raft_reason why = {0};
-    int code = membership_refuses(m, &c, &why);
+    int code = membership_check_change(m, &c, &why);
 
     assert_true(!code == !why.text);
     return code;
@@ -248,13 +248,13 @@ static void an_address_changes_and_nothing_else(void **state)
     struct raft_member before = *membership_find(m, 9);
     struct raft_reason why;
 
-    assert_int_equal(membership_refuses(m, &c, &why), 0);
+    assert_int_equal(membership_check_change(m, &c, &why), 0);
     membership_apply(m, &c, 60);
     memcpy(before.address, c.address, sizeof before.address);
     assert_memory_equal(membership_find(m, 9), &before, sizeof before);
     assert_int_equal(m->index, 60);
     /* it has this address already */
-    assert_int_equal(membership_refuses(m, &c, &why), -RD_EINVALID);
+    assert_int_equal(membership_check_change(m, &c, &why), -RD_EINVALID);
     mem_free(m);
 }
 
@@ -269,7 +269,7 @@ static void two_members_exchange_their_addresses(void **state)
     struct raft_reason why;
 
     memcpy(c.address, one.address, sizeof c.address);
-    assert_int_equal(membership_refuses(m, &c, &why), 0);
+    assert_int_equal(membership_check_change(m, &c, &why), 0);
     membership_apply(m, &c, 60);
     assert_string_equal(membership_find(m, 9)->address, one.address);
     assert_string_equal(membership_find(m, 1)->address, nine.address);
@@ -356,9 +356,9 @@ static void members_and_voters_are_limited(void **state)
     assert_int_equal(refusal(m, RAFT_CHANGE_ADD, 99), 0);
     struct raft_change c = change(RAFT_CHANGE_ADD, 99);
     c.auto_promote = true; /* it could never be promoted */
-    assert_int_equal(membership_refuses(m, &c, &why), -RD_ETOO_LARGE);
+    assert_int_equal(membership_check_change(m, &c, &why), -RD_ETOO_LARGE);
     make(m, RAFT_CHANGE_DEMOTE, 4, 41);
-    assert_int_equal(membership_refuses(m, &c, &why), 0);
+    assert_int_equal(membership_check_change(m, &c, &why), 0);
     mem_free(m);
 }
 
@@ -432,7 +432,7 @@ static bool random_step(struct prng *p, struct raft_membership *m, raft_index in
     struct raft_reason why;
 
     c.auto_promote = prng_range(p, 0, 2) != 0;
-    if (membership_refuses(m, &c, &why)) {
+    if (membership_check_change(m, &c, &why)) {
         return false;
     }
     membership_apply(m, &c, index);

@@ -25,7 +25,7 @@ static void an_answer_at_the_probe_starts_the_pipeline(void **state)
     assert_true(progress_acked(&p, 10, WINDOW, 102));
     assert_int_equal(p.state, PROGRESS_REPLICATE);
     assert_int_equal(p.next, 11);
-    assert_int_equal(p.moved, 102);
+    assert_int_equal(p.progressed_at, 102);
     progress_done(&p);
 }
 
@@ -62,7 +62,7 @@ static void match_never_goes_back(void **state)
     assert_true(progress_acked(&p, 30, WINDOW, 5));
     assert_false(progress_acked(&p, 20, WINDOW, 6));
     assert_int_equal(p.match, 30);
-    assert_int_equal(p.moved, 5);
+    assert_int_equal(p.progressed_at, 5);
     assert_int_equal(p.next, 31);
     progress_done(&p);
 }

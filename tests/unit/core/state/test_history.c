@@ -216,7 +216,7 @@ static void an_open_watch_passes_a_snapshot(void **unused)
     replace(old);
     struct watch *a = watch_from("a", 0, false), *b = watch_from("b", 0, false);
     struct watch *future = watch_from("b", revision() + 5, false);
-    state_succeed(snapshot, old);
+    state_replace(snapshot, old);
     world.state = snapshot;
     change("a=2 b=3");
     change("b=4");
@@ -248,7 +248,7 @@ static void a_snapshot_keeps_the_place_inside_a_revision(void **unused)
     struct state *old = world.state;
     world.state = from_rows();
     change("d=1");
-    state_succeed(world.state, old);
+    state_replace(world.state, old);
     assert_string_equal(read_all(w), "b=1 c=1 d=1 ");
 }
 
@@ -262,7 +262,7 @@ static void a_snapshot_with_another_order_hides_no_event(void **unused)
     struct state *old = world.state;
     world.state = from_rows();
     change("d=1");
-    state_succeed(world.state, old);
+    state_replace(world.state, old);
     assert_string_equal(read_all(unread), "a=1 ");
     assert_string_equal(read_all(partial), "compacted");
 }
@@ -385,14 +385,14 @@ static void an_outdated_or_damaged_summary_is_not_used(void **unused)
     for (size_t i = 0, end = end_of_summary(file.data + 2 * sizeof(uint64_t)); i < end; i++) {
         file.data[i] ^= 1;
         crash();
-        saved_take(world.state, file.data, file.size, true);
+        saved_restore(world.state, file.data, file.size, true);
         expect("", start, "compacted");
         file.data[i] ^= 1;
     }
     change("a=1");
     change("1=3");
     crash();
-    saved_take(world.state, file.data, file.size, true);
+    saved_restore(world.state, file.data, file.size, true);
     expect("", start, "compacted");
 }
 
@@ -428,7 +428,7 @@ static void no_watch_starts_below_a_compaction(void **unused)
     assert_null(saved_load(old, &OWNER, file.data, file.size));
     change("x=4");
     crash();
-    state_succeed(world.state, old);
+    state_replace(world.state, old);
     expect("a", compacted - 1, "compacted");
     expect("a", compacted, "");
 }
@@ -438,7 +438,7 @@ static void no_watch_passes_a_loss_of_entries(void **unused)
 {
     (void)unused;
     uint64_t start = change("a=1") + 1;
-    state_skip(world.state, world.index = 5000, 1);
+    state_skip_entry(world.state, world.index = 5000, 1);
     internal_record_loss(world.state, 1000, NULL);
     state_skip_revisions(world.state, 1000 - revision(), NULL);
     change("x=1");

@@ -497,7 +497,7 @@ static void run_write(struct run *r, bool is_version_2)
     if (prng_chance(&r->p, 20000)) {
         q->index++;
         for (unsigned i = 0; i < r->present; i++) {
-            state_skip(r->nodes[i].state, q->index, q->term);
+            state_skip_entry(r->nodes[i].state, q->index, q->term);
         }
     }
     q->index += prng_range(&r->p, 1, 3);
@@ -533,7 +533,7 @@ static void run_rebuild(struct run *r)
         memset(n->watchers, 0, sizeof n->watchers);
         seen.restart++;
     } else {
-        state_succeed(s, n->state);
+        state_replace(s, n->state);
         ++*(missed == 0 ? &seen.same_revision : missed == 1 ? &seen.next_revision : &seen.gap);
     }
     n->state = s;
@@ -594,7 +594,7 @@ static void run_seed(uint64_t seed)
     r->draw.q.index = r->draw.q.term = 1;
     for (; r->present < 2; r->present++) {
         r->nodes[r->present].state = state_new();
-        state_skip(r->nodes[r->present].state, 1, 1);
+        state_skip_entry(r->nodes[r->present].state, 1, 1);
     }
     for (unsigned i = 0; i <= NODES; i++) {
         r->origins[i] = (struct origin){1, 0, 1};

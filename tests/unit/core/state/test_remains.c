@@ -26,7 +26,7 @@ static struct state *snapshot_of(struct state *rows)
 {
     buf_done(&file);
     saved_for_snapshot(world.state, SNAPSHOT_BYTES, &file);
-    saved_take(rows, file.data, file.size, true);
+    saved_restore(rows, file.data, file.size, true);
     return rows;
 }
 
@@ -137,7 +137,7 @@ static void no_delete_lacks_a_previous_value_that_was_asked_for(void **unused)
     crash_after_checkpoint();
     struct watch *w = strict_from(start);
     assert_string_equal(read_all(w), "compacted");
-    assert_int_equal(watch_restart(w), start + 1);
+    assert_int_equal(watch_restart_revision(w), start + 1);
     expect("", start, "-b a=1 ");
 
     put_large("b", SAVED_REMAINS_MAX);
@@ -163,7 +163,7 @@ static void a_watch_keeps_its_place_in_a_revision_that_leaves(void **unused)
     struct state *old = world.state;
     world.state = snapshot_of(from_rows());
     change("X=3");
-    state_succeed(world.state, old);
+    state_replace(world.state, old);
     assert_string_equal(read_all(moved), "compacted");
 }
 
@@ -227,7 +227,7 @@ static void a_damaged_checkpoint_gives_no_wrong_event(void **unused)
     for (size_t i = 0; i < file.size; i++) {
         file.data[i] ^= 1;
         crash();
-        saved_take(world.state, file.data, file.size, false);
+        saved_restore(world.state, file.data, file.size, false);
         expect("", start, "compacted");
         file.data[i] ^= 1;
     }

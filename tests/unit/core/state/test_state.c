@@ -409,7 +409,7 @@ static void request_without_id_applies_each_time(void **state)
     assert_int_equal(f->w.rows.count, 1);
     assert_false(put_as(f, none, "k").repeated);
     assert_key(&f->w, "k", "value", 1, 2, 2);
-    assert_false(state_recall(f->w.state, &none, &unused));
+    assert_false(state_find_result(f->w.state, &none, &unused));
 }
 
 /* A refusal is also a result: the repeated request must not succeed. */
@@ -443,14 +443,14 @@ static void recall_answers_without_an_entry(void **state)
     struct request_id id = request(1, 1, 1);
     struct state_result r = {.revision = 77};
 
-    assert_false(state_recall(f->w.state, &id, &r));
+    assert_false(state_find_result(f->w.state, &id, &r));
     assert_int_equal(r.revision, 77);
     put_as(f, id, "k");
-    assert_true(state_recall(f->w.state, &id, &r));
+    assert_true(state_find_result(f->w.state, &id, &r));
     assert_true(r.repeated);
     assert_int_equal(r.revision, 1);
     put_as(f, request(1, 2, 2), "k");
-    assert_false(state_recall(f->w.state, &id, &r));
+    assert_false(state_find_result(f->w.state, &id, &r));
 }
 
 /* ---- Entries that make no sense ---- */
@@ -499,12 +499,12 @@ static void unknown_txn_is_refused_and_remembered(void **state)
 
 static void skip_back(void *arg)
 {
-    state_skip(arg, 5, 3);
+    state_skip_entry(arg, 5, 3);
 }
 
 static void skip_to_earlier_term(void *arg)
 {
-    state_skip(arg, 6, 2);
+    state_skip_entry(arg, 6, 2);
 }
 
 static void apply_again(void *arg)
@@ -529,7 +529,7 @@ static void indexes_and_terms_never_decrease(void **state)
     struct world *w = &((struct fixture *)*state)->w;
     uint64_t digest = state_digest(w->state);
 
-    state_skip(w->state, 5, 3);
+    state_skip_entry(w->state, 5, 3);
     assert_int_equal(state_index(w->state), 5);
     assert_true(state_digest(w->state) == digest);
     assert_int_equal(exit_status_of(skip_back, w->state), RD_EXIT_BUG);
@@ -537,7 +537,7 @@ static void indexes_and_terms_never_decrease(void **state)
     assert_int_equal(exit_status_of(apply_again, w->state), RD_EXIT_BUG);
     assert_int_equal(exit_status_of(load_after_apply, w->state), RD_EXIT_BUG);
     assert_int_equal(exit_status_of(finish_after_apply, w->state), RD_EXIT_BUG);
-    state_skip(w->state, 6, 3);
+    state_skip_entry(w->state, 6, 3);
     assert_int_equal(state_index(w->state), 6);
     state_free(NULL);
 }
@@ -683,7 +683,7 @@ static void rows_rebuild_the_state(void **state)
     assert_int_equal(state_index(loaded.state), 9);
     assert_int_equal(state_revision(loaded.state), 1);
     assert_int_equal(state_bytes(loaded.state), state_bytes(f->w.state));
-    assert_true(state_recall(loaded.state, &id, &r));
+    assert_true(state_find_result(loaded.state, &id, &r));
     assert_int_equal(r.index, 1);
     f->w.term = 2;
     assert_int_equal(world_put(&loaded, "key", "x").revision,
@@ -745,7 +745,7 @@ static void a_state_continues_in_another_cluster(void **state)
     state_skip_revisions(f->w.state, 1000, NULL);
     assert_int_equal(state_revision(f->w.state), 1002);
     assert_int_equal(state_bytes(f->w.state), bytes);
-    assert_false(state_recall(f->w.state, &id, &r));
+    assert_false(state_find_result(f->w.state, &id, &r));
     state_data_rows(f->w.state, &rows);
     assert_int_equal(rows.count, 2);
     assert_int_equal(load_rows(loaded, &rows), 0);

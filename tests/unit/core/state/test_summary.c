@@ -42,7 +42,7 @@ static void check_span(const struct summary *s, const struct key *keys, uint32_t
     while (count > 0 && !span_has(span, keys[count - 1].bytes, keys[count - 1].size)) {
         count--;
     }
-    assert_false(summary_is_quiet(s, span, count));
+    assert_false(summary_is_unchanged_since(s, span, count));
 }
 
 static void check_spans(const struct summary *s, const struct key *keys, uint32_t count,
@@ -112,7 +112,7 @@ static bool is_quiet(const struct summary *s, const char *prefix, uint64_t revis
     uint8_t end[STATE_KEY_MAX];
     const struct span span = span_of_prefix((const uint8_t *)prefix, (uint16_t)strlen(prefix), end);
 
-    return summary_is_quiet(s, &span, revision);
+    return summary_is_unchanged_since(s, &span, revision);
 }
 
 static void quiet_prefixes_stay_apart_from_busy_ones(void **unused)

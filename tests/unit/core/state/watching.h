@@ -174,7 +174,7 @@ static inline void crash_after_checkpoint(void)
     buf_done(&file);
     saved_for_checkpoint(world.state, &file);
     crash();
-    saved_take(world.state, file.data, file.size, false);
+    saved_restore(world.state, file.data, file.size, false);
 }
 
 static inline void expect_event(struct watch *w, char key)

@@ -658,7 +658,7 @@ static void run_lock_briefly(void)
     lock_queue_init(&contest, "a", 1, lease);
     contest.member = 1;
     contest.yields = true;
-    contest.more = &more;
+    contest.extra_ops = &more;
     apply(lock_queue_enter(&contest, NULL, 0, TTL_S));
     buf_done(&memory);
     run(1000);

@@ -132,7 +132,7 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
             h->bindings[i].store = sample_uuid(p);
         }
         if (prng_chance(p, 500000)) {
-            struct peer_promises *seen = &h->bindings[i].seen;
+            struct peer_promises *seen = &h->bindings[i].promises;
             *seen = (struct peer_promises){.process = prng_next(p),
                                          .term = sample_number(p),
                                          .index = sample_number(p),
@@ -190,7 +190,7 @@ void sample_raft(struct prng *p, enum raft_msg_type type, uint32_t entries_count
         type == RAFT_MSG_VOTE_REPLY) {
         out->hold_ms = (uint32_t)prng_range(p, 0, PEER_HOLD_MS_MAX + 1);
         out->handover_reason = (uint32_t)sample_number(p);
-        out->subject = out->handover_reason / 2;
+        out->reason_subject = out->handover_reason / 2;
         out->moves = out->handover_reason / 3;
     }
     if (type == RAFT_MSG_SNAPSHOT || type == RAFT_MSG_SNAPSHOT_REPLY) {
@@ -455,11 +455,11 @@ static void assert_hello_equal(const struct peer_hello *a, const struct peer_hel
     for (uint32_t i = 0; i < a->bindings_count; i++) {
         assert_int_equal(a->bindings[i].id, b->bindings[i].id);
         assert_uuid_equal(&a->bindings[i].store, &b->bindings[i].store);
-        assert_int_equal(a->bindings[i].seen.process, b->bindings[i].seen.process);
-        assert_int_equal(a->bindings[i].seen.term, b->bindings[i].seen.term);
-        assert_int_equal(a->bindings[i].seen.index, b->bindings[i].seen.index);
-        assert_int_equal(a->bindings[i].seen.log_term, b->bindings[i].seen.log_term);
-        assert_int_equal(a->bindings[i].seen.voted, b->bindings[i].seen.voted);
+        assert_int_equal(a->bindings[i].promises.process, b->bindings[i].promises.process);
+        assert_int_equal(a->bindings[i].promises.term, b->bindings[i].promises.term);
+        assert_int_equal(a->bindings[i].promises.index, b->bindings[i].promises.index);
+        assert_int_equal(a->bindings[i].promises.log_term, b->bindings[i].promises.log_term);
+        assert_int_equal(a->bindings[i].promises.voted, b->bindings[i].promises.voted);
         assert_string_equal(a->bindings[i].name.text, b->bindings[i].name.text);
         assert_string_equal(a->bindings[i].name.site.text, b->bindings[i].name.site.text);
         assert_int_equal(a->bindings[i].name.site.edition, b->bindings[i].name.site.edition);
@@ -492,7 +492,7 @@ static void assert_raft_equal(const struct raft_msg *a, const struct raft_msg *b
     assert_int_equal(a->transfer, b->transfer);
     assert_int_equal(a->hold_ms, b->hold_ms);
     assert_int_equal(a->handover_reason, b->handover_reason);
-    assert_int_equal(a->subject, b->subject);
+    assert_int_equal(a->reason_subject, b->reason_subject);
     assert_int_equal(a->moves, b->moves);
     assert_int_equal(a->offset, b->offset);
     assert_int_equal(a->done, b->done);
@@ -729,7 +729,7 @@ void assert_golden(const struct peer_msg *msg, const char *hex)
         struct peer_msg out;
         struct frame f = summed ? sample_frame(&b, 0) : sample_unsummed(&b);
         assert_int_equal(peer_decode(&f, &out), 0);
-        assert_int_equal(out.is_summed, summed);
+        assert_int_equal(out.has_checksum, summed);
         assert_peer_equal(msg, &out);
         peer_msg_done(&out);
     }

@@ -22,8 +22,8 @@ struct peer_leases *sample_leases(struct prng *p)
         seq += prng_range(p, 0, 2);
         item->seq = seq;
         item->id = sample_number(p);
-        item->keep = prng_chance(p, 500000);
-        item->binds = prng_chance(p, 500000);
+        item->renews = prng_chance(p, 500000);
+        item->binds_later_leaders = prng_chance(p, 500000);
         item->is_ending = prng_chance(p, 500000);
         item->ttl_s = sample_number(p) % (STATE_TTL_MAX_S + 1);
         item->remaining_ms = prng_range(p, 0, item->ttl_s * 1000 + 1);
@@ -39,8 +39,8 @@ void assert_leases_equal(const struct peer_leases *a, const struct peer_leases *
     for (uint32_t i = 0; i < a->count; i++) {
         assert_int_equal(a->items[i].seq, b->items[i].seq);
         assert_int_equal(a->items[i].id, b->items[i].id);
-        assert_int_equal(a->items[i].keep, b->items[i].keep);
-        assert_int_equal(a->items[i].binds, b->items[i].binds);
+        assert_int_equal(a->items[i].renews, b->items[i].renews);
+        assert_int_equal(a->items[i].binds_later_leaders, b->items[i].binds_later_leaders);
         assert_int_equal(a->items[i].is_ending, b->items[i].is_ending);
         assert_int_equal(a->items[i].ttl_s, b->items[i].ttl_s);
         assert_int_equal(a->items[i].remaining_ms, b->items[i].remaining_ms);

@@ -57,7 +57,7 @@ static void sample_entry(struct prng *p, struct application_entry *e)
     e->status.has_given_up = prng_chance(p, 500000);
     e->status.pid = (uint32_t)sample_number(p);
     e->status.start_ms = (uint32_t)sample_number(p);
-    e->status.ailed_ms = (uint32_t)sample_number(p);
+    e->status.check_failing_ms = (uint32_t)sample_number(p);
 }
 
 struct blob *sample_row(struct prng *p, uint32_t cells_max)

@@ -19,7 +19,7 @@ static void assert_repaired(const char *in, size_t size_max, const char *expecte
     size_t size = strlen(in);
 
     memcpy(text, in, size + 1);
-    size_t kept = field_mend_text(text, size, size_max);
+    size_t kept = field_repair_utf8(text, size, size_max);
     text[kept] = 0;
     assert_string_equal(text, expected);
     assert_true(utf8_is_valid(text, kept));
@@ -97,18 +97,18 @@ static void test_text(void **arg)
 static void test_numbers_and_codes(void **arg)
 {
     (void)arg;
-    assert_true(field_is_number(0));
-    assert_true(field_is_number(INT64_MAX));
-    assert_false(field_is_number((uint64_t)INT64_MAX + 1));
-    assert_false(field_is_number(UINT64_MAX));
-    assert_true(field_is_code(0));
-    assert_true(field_is_code(RD_ENOT_LEADER));
-    assert_true(field_is_code(RD_EDAEMON));
-    assert_false(field_is_code(1));
-    assert_false(field_is_code(1000));
-    assert_true(field_is_code(RD_EFUTURE));
-    assert_false(field_is_code(RD_EFUTURE + 1));
-    assert_false(field_is_code(UINT32_MAX));
+    assert_true(field_is_in_range(0));
+    assert_true(field_is_in_range(INT64_MAX));
+    assert_false(field_is_in_range((uint64_t)INT64_MAX + 1));
+    assert_false(field_is_in_range(UINT64_MAX));
+    assert_true(field_is_error_code(0));
+    assert_true(field_is_error_code(RD_ENOT_LEADER));
+    assert_true(field_is_error_code(RD_EDAEMON));
+    assert_false(field_is_error_code(1));
+    assert_false(field_is_error_code(1000));
+    assert_true(field_is_error_code(RD_EFUTURE));
+    assert_false(field_is_error_code(RD_EFUTURE + 1));
+    assert_false(field_is_error_code(UINT32_MAX));
 }
 
 static void test_blob(void **arg)

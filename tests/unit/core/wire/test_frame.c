@@ -80,7 +80,7 @@ static void test_checked_heads(void **arg)
     size_t need;
 
     (void)arg;
-    frame_check_head(head);
+    frame_add_head_crc(head);
     assert_int_equal(head[5], 0xe5); /* as in PROTOCOL.md */
     for (size_t size = 0; size <= sizeof head; size++) {
         assert_int_equal(frame_parse(head, size, LIMIT, &f, &need), 0);

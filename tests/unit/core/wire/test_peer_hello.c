@@ -45,7 +45,7 @@ static void test_golden_memory(void **arg)
     (void)arg;
     small_hello(&h);
     h.name[0] = h.uri[0] = h.address[0] = h.version[0] = h.cluster_name[0] = h.member_list[0] = 0;
-    h.bindings[0].seen = (struct peer_promises){
+    h.bindings[0].promises = (struct peer_promises){
         .process = 0x1122334455667788, .term = 300, .index = 7, .log_term = 299, .voted = true};
     assert_golden(&(struct peer_msg){.type = PEER_HELLO, .hello = &h},
                   "68000000 01 00 6400"
@@ -142,7 +142,7 @@ static void test_largest_hellos_fit(void **arg)
     for (uint32_t i = 0; i < h.bindings_count; i++) {
         h.bindings[i].id = UINT32_MAX - i;
         h.bindings[i].store = h.store;
-        h.bindings[i].seen = (struct peer_promises){.process = UINT64_MAX,
+        h.bindings[i].promises = (struct peer_promises){.process = UINT64_MAX,
                                                   .term = INT64_MAX,
                                                   .index = INT64_MAX,
                                                   .log_term = INT64_MAX,

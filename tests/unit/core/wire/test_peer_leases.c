@@ -15,7 +15,7 @@ static void test_golden_leases(void **arg)
 
     (void)arg;
     *l = (struct peer_leases){.process = 0x8807060504030201, .count = 1};
-    l->items[0] = (struct peer_lease){.seq = 500, .id = 7, .keep = true};
+    l->items[0] = (struct peer_lease){.seq = 500, .id = 7, .renews = true};
     assert_golden(&msg, "30000000 01 00 0b00 5a09 09 0102030405060788"
                         "f401000000000000 0700000000000000 0000000000000000 0000000000000000 01");
     l->is_reply = true;
@@ -62,7 +62,7 @@ static int decode(void)
     int code = peer_decode(&f, &out);
     if (code == 0) {
         assert_int_equal(out.leases->count, count);
-        assert_false(out.leases->items[0].keep || out.leases->items[0].is_ending);
+        assert_false(out.leases->items[0].renews || out.leases->items[0].is_ending);
         peer_msg_done(&out);
     }
     buf_done(&items);

@@ -28,7 +28,7 @@ static void the_sum_is_of_all_but_itself(void **state)
         sample_any(&p, round, &msg);
         peer_encode(&msg, &b);
         peer_msg_done(&msg);
-        frame_check_head(b.data); /* the checksum does not cover the flags */
+        frame_add_head_crc(b.data); /* the checksum does not cover the flags */
         struct frame checked = sample_frame(&b, 0);
         assert_int_equal(peer_decode(&checked, &msg), 0);
         peer_msg_done(&msg);
@@ -44,7 +44,7 @@ static void the_sum_is_of_all_but_itself(void **state)
     buf_done(&rest);
 }
 
-/* Changes each bit. Only two changes are no error: one removes the checksum, which is_summed
+/* Changes each bit. Only two changes are no error: one removes the checksum, which has_checksum
  * shows; the other says that the head has a check, which is 0 by chance, and the message is the
  * same. */
 static void no_bit_can_be_changed(void **state)
@@ -69,7 +69,7 @@ static void no_bit_can_be_changed(void **state)
                 peer_decode(&f, &msg) == 0) {
                 bool says_checked = bit / 8 == FRAME_FLAGS_AT;
                 assert_int_equal(bit / 8, says_checked ? FRAME_FLAGS_AT : tag);
-                assert_int_equal(msg.is_summed, says_checked);
+                assert_int_equal(msg.has_checksum, says_checked);
                 peer_msg_done(&msg);
                 without += !says_checked;
             }

@@ -30,8 +30,8 @@ static void run(void *server, struct admin_call *call, struct admin_request *r)
     struct asked *a = &f->asked[f->asked_count];
     *a = (struct asked){.call = call, .value = blob_take(&r->value), .timeout_ms = r->timeout_ms};
     memcpy(a->command, r->command, sizeof a->command);
-    admin_call_set(call, ++f->asked_count);
-    assert_int_equal(admin_call_get(call), f->asked_count);
+    admin_call_set_token(call, ++f->asked_count);
+    assert_int_equal(admin_call_token(call), f->asked_count);
     if (f->answer_at_once && strcmp(r->command, "watch") != 0) {
         a->call = NULL;
         admin_answer(call, 0, 0, NULL, "{}", 2);
@@ -67,7 +67,7 @@ static bool holds(void *server, uint64_t client)
 static void cancel(void *server, struct admin_call *call)
 {
     struct fixture *f = server;
-    uint64_t token = admin_call_get(call);
+    uint64_t token = admin_call_token(call);
 
     assert_in_range(token, 1, f->asked_count);
     assert_ptr_equal(f->asked[token - 1].call, call);
@@ -124,7 +124,7 @@ uint32_t fixture_stalled(const struct fixture *f)
 void fixture_turn(struct fixture *f)
 {
     assert_true(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
-    admin_take(f->admin);
+    admin_take_requests(f->admin);
     admin_flush(f->admin);
     admin_reap(f->admin);
 }

@@ -667,7 +667,7 @@ static void test_an_answer_to_a_client_that_just_left(void **state)
 
     client_ask(f, &c, 1, "status");
     fixture_wait_asked(f, 1);
-    admin_conn_doom(LIST_FIRST(&f->admin->conns)); /* as the read callback would */
+    admin_conn_close_later(LIST_FIRST(&f->admin->conns)); /* as the read callback would */
     fixture_answer(f, 0, 0, NULL, "{}", 2);
     fixture_turn(f);
     assert_int_equal(f->cancelled, 0);

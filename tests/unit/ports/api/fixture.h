@@ -26,7 +26,7 @@ static inline int read_json(const char *text, const ProtobufCMessageDescriptor *
         buf_put_u8(&json, (uint8_t)(*text == '\'' ? '"' : *text));
     }
     *out = (struct messages){0};
-    int code = transcode_in(cursor_over(json.data, json.size), type, 2, out, why);
+    int code = transcode_from_json(cursor_over(json.data, json.size), type, 2, out, why);
     buf_done(&json);
     return code;
 }

@@ -17,7 +17,7 @@ static struct sockaddr_un address = {.sun_family = AF_UNIX};
 static void take(void)
 {
     assert_true(event_base_loop(base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
-    api_take(port);
+    api_take_requests(port);
 }
 
 static void turn(void)

@@ -128,14 +128,14 @@ static void pieces_make_the_same_message(void **state)
     for (int round = 0; round < 400; round++) {
         const ProtobufCMessage *message = random_message(types[round % 2], 7);
         struct buf whole = packed(message), read = BUF_INIT;
-        struct grpc_outgoing *p = parcel_new(&heap, message, (uint32_t)whole.size, &pool);
+        struct grpc_outgoing *p = grpc_outgoing_new(&heap, message, (uint32_t)whole.size, &pool);
 
         assert_true(p->memory < 3 * (size_t)GRPC_PIECE_MAX);
         while (p->left > 0) {
             buf_reserve(&read, sizeof noise);
-            read.size += parcel_read(p, read.data + read.size, random_size());
+            read.size += grpc_outgoing_read(p, read.data + read.size, random_size());
         }
-        parcel_free(&heap, p);
+        grpc_outgoing_free(&heap, p);
         pool_done(&pool);
         assert_int_equal(read.size, GRPC_PREFIX + whole.size);
         ProtobufCMessage *again =

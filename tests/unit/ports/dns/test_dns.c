@@ -68,7 +68,7 @@ static int setup(void **hides_locks)
                      0);
     (void)snprintf(address, sizeof address, "127.0.0.1:%u", ntohs(place.sin_port));
     const struct dns_config config = {
-        .listen_count = 1, .listen = {address}, .shows_locks = !*hides_locks, .ask = ask};
+        .listen_count = 1, .listen = {address}, .shows_locks = !*hides_locks, .on_query = ask};
     room.base = event_base_new();
     assert_int_equal(dns_open(room.base, &config, &room.dns), 0);
     room.client = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);

@@ -167,7 +167,7 @@ static void test_only_an_idle_guest_makes_room(void **state)
 
     f->monitor->server->config.overflow_max = 4;
     struct client guest = open_session(f);
-    assert_false(http_admits(echo.conn, false));
+    assert_false(http_try_admit(echo.conn, false));
     f->monitor->server->config.overflow_max = 3; /* then none is for a further session */
     echo.is_busy = true;
     c = client_open(f);

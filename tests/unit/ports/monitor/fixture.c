@@ -210,7 +210,7 @@ void fixture_turn(struct fixture *f)
     assert_true(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     monitor_turn(f->monitor, f->now);
     /* Only work for the next turn may be due at once, or the loop would spin. */
-    assert_true(monitor_due(f->monitor) > f->now || !TAILQ_EMPTY(&f->monitor->fresh) ||
+    assert_true(monitor_due(f->monitor) > f->now || !TAILQ_EMPTY(&f->monitor->new_calls) ||
                 (f->monitor->server->tunnels && tunnels_has_work(f->monitor->server->tunnels)));
 }
 
@@ -218,7 +218,7 @@ void fixture_settle(struct fixture *f)
 {
     int turns = f->client_tls ? QUIET_TURNS_TLS : QUIET_TURNS;
 
-    for (int i = 0; i < turns || !TAILQ_EMPTY(&f->monitor->fresh); i++) {
+    for (int i = 0; i < turns || !TAILQ_EMPTY(&f->monitor->new_calls); i++) {
         fixture_turn(f);
     }
 }

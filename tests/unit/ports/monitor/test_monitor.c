@@ -25,7 +25,7 @@ static void test_closed_with_everything_open(void **state)
     }
     clients[COUNT] = client_open(f);
     client_write(&clients[COUNT], "GET /v1/leader HTTP/1.1\r\n\r\n", 27);
-    while (TAILQ_EMPTY(&f->monitor->fresh)) { /* a request has arrived, and no turn has run */
+    while (TAILQ_EMPTY(&f->monitor->new_calls)) { /* a request has arrived, and no turn has run */
         assert_true(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK) >= 0);
     }
     assert_int_equal(fixture_stats(f).connections, COUNT + 1);

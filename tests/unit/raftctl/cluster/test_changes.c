@@ -227,7 +227,7 @@ static void a_quick_change_is_calm(void **state)
     fake_start("leader");
     ctl_run(&r, "demote 42");
     assert_string_equal(buf_str(&r.out), "node 42 is a learner (index 12)\n");
-    if (r.took_ms < PROGRESS_CALM_MS) { /* else this machine was slow */
+    if (r.took_ms < PROGRESS_DELAY_MS) { /* else this machine was slow */
         assert_string_equal(buf_str(&r.err), "");
     }
     run_done(&r);

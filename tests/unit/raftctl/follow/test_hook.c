@@ -153,7 +153,7 @@ static void unknown_values_are_empty(void **state)
     struct runner_end end;
 
     (void)state;
-    run("env > env; cat > in", "change", follow_unreachable(last, "gone"), 0, &end);
+    run("env > env; cat > in", "change", follow_unreachable_state(last, "gone"), 0, &end);
     json_decref(last);
     assert_true(has_line("env", "RAFTD_EVENT=change"));
     assert_true(has_line("env", "RAFTD_STATE=unreachable"));
@@ -172,16 +172,16 @@ static void compares_states(void **state)
     json_t *b = leads_in_7();
 
     (void)state;
-    assert_true(follow_differs(NULL, a));
-    assert_false(follow_differs(a, b));
+    assert_true(follow_states_differ(NULL, a));
+    assert_false(follow_states_differ(a, b));
     (void)json_object_set_new(b, "lease_remaining_ms", json_integer(12));
     (void)json_object_set_new(b, "reason", json_string("for another 12 ms"));
-    assert_false(follow_differs(a, b));
+    assert_false(follow_states_differ(a, b));
     (void)json_object_set_new(b, "fence", json_null());
-    assert_true(follow_differs(a, b));
+    assert_true(follow_states_differ(a, b));
     (void)json_object_set_new(b, "fence", json_integer(7));
     (void)json_object_set_new(json_object_get(b, "leader"), "uri", json_null());
-    assert_true(follow_differs(a, b));
+    assert_true(follow_states_differ(a, b));
     json_decref(a);
     json_decref(b);
 }
@@ -242,7 +242,7 @@ static void kills_a_hook_that_ignores_sigterm(void **state)
         assert_true(mono_now_ms() < deadline);
         (void)poll(NULL, 0, 2);
     }
-    runner_limit(&hook, 50);
+    runner_shorten_limit(&hook, 50);
     wait_for_end(&hook, &end);
     json_decref(told);
     assert_true(end.is_late);
@@ -266,8 +266,8 @@ static void shortens_a_limit(void **state)
     (void)state;
     start(&hook, "exec sleep 60", "start", told, 0);
     assert_true(hook.due == UINT64_MAX);
-    runner_limit(&hook, 10);
-    runner_limit(&hook, 60000);
+    runner_shorten_limit(&hook, 10);
+    runner_shorten_limit(&hook, 60000);
     assert_true(runner_due(&hook) <= mono_now_ms() + 10);
     wait_for_end(&hook, &end);
     assert_int_equal(end.signal, SIGTERM);
@@ -370,8 +370,8 @@ static void step_until_closed(struct round *r)
 
 static void run_again(struct round *r)
 {
-    assert_true(r->again != UINT64_MAX && round_deadline(r) == r->again);
-    r->again = mono_now_ms();
+    assert_true(r->retry_at != UINT64_MAX && round_deadline(r) == r->retry_at);
+    r->retry_at = mono_now_ms();
     step_until_closed(r);
 }
 
@@ -392,19 +392,19 @@ static void repeats_failed_hooks(void **state)
     round_begin(&r, told);
     step_until_closed(&r);
     assert_string_equal(read_text("ran"), "1 start\n2 start\n3 start\n4 start\n");
-    assert_int_equal(r.again_ms, 1000);
+    assert_int_equal(r.retry_delay_ms, 1000);
     run_again(&r);
     assert_string_equal(read_text("ran"), "1 start\n2 start\n3 start\n4 start\n2 start\n3 start\n");
-    assert_int_equal(r.again_ms, 2000);
-    r.again_ms = 20000;
+    assert_int_equal(r.retry_delay_ms, 2000);
+    r.retry_delay_ms = 20000;
     (void)unlink(in_dir("r/2"));
     run_again(&r);
-    assert_int_equal(r.again_ms, 30000);
+    assert_int_equal(r.retry_delay_ms, 30000);
     (void)unlink(in_dir("ran"));
     (void)make("good", 0644, "");
     run_again(&r);
     assert_string_equal(read_text("ran"), "3 start\n");
-    assert_true(r.again == UINT64_MAX && round_deadline(&r) == UINT64_MAX);
+    assert_true(r.retry_at == UINT64_MAX && round_deadline(&r) == UINT64_MAX);
     round_begin(&r, told);
     step_until_closed(&r);
     assert_string_equal(read_text("ran"), "3 start\n1 change\n3 change\n4 change\n");
@@ -423,11 +423,11 @@ static void lists_again_after_an_error(void **state)
     round_init(&r, file);
     round_begin(&r, told);
     step_until_closed(&r);
-    assert_int_equal(r.again_ms, 1000);
+    assert_int_equal(r.retry_delay_ms, 1000);
     (void)make("late", 0755, "echo $RAFTD_EVENT > ran");
     run_again(&r);
     assert_string_equal(read_text("ran"), "start\n");
-    assert_true(r.again == UINT64_MAX);
+    assert_true(r.retry_at == UINT64_MAX);
     round_done(&r);
     json_decref(told);
 }

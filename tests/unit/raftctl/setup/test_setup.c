@@ -89,16 +89,16 @@ static void chooses_where_to_listen(void **state)
         assert_int_equal(endpoint_parse(rows[i][0], ENDPOINT_PORT, &own), 0);
         endpoint_text(&own, text);
         assert_string_equal(text, rows[i][1]);
-        const struct host_port listen = endpoint_listener(&own);
+        const struct host_port listen = endpoint_listen_address(&own);
         endpoint_text(&listen, text);
         assert_string_equal(text, rows[i][2]);
-        assert_true(endpoint_arrives(&own, &listen));
+        assert_true(endpoint_reaches_listener(&own, &listen));
     }
     assert_int_not_equal(endpoint_parse("a:0", ENDPOINT_PORT, &own), 0);
     assert_false(
-        endpoint_arrives(&(struct host_port){"2001:db8::1", 1}, &(struct host_port){"0.0.0.0", 1}));
+        endpoint_reaches_listener(&(struct host_port){"2001:db8::1", 1}, &(struct host_port){"0.0.0.0", 1}));
     assert_false(
-        endpoint_arrives(&(struct host_port){"192.0.2.1", 1}, &(struct host_port){"127.0.0.1", 1}));
+        endpoint_reaches_listener(&(struct host_port){"192.0.2.1", 1}, &(struct host_port){"127.0.0.1", 1}));
     assert_true(units_same_address("[2001:DB8:0::1]:1", "[2001:db8::1]:1"));
     assert_false(units_same_address("a:1", "a:2"));
 }

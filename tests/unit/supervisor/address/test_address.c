@@ -78,7 +78,7 @@ static void live(uint64_t ttl_ms, uint64_t answer_ms, uint32_t count)
         if (step == LIFETIME_PUT) {
             assert_true(!l.put_at || now + 250 <= l.put_at + 1000ULL * l.seconds);
             assert_true(now + 1000ULL * l.seconds + LIFETIME_LATE_MS < ends_at);
-            (void)lifetime_put(&l, !l.put_at, now);
+            (void)lifetime_record_put(&l, !l.put_at, now);
         }
         assert_in_range(lifetime_due(&l, ends_at, now), now + 1, ends_at);
         now = mono_earlier(lifetime_due(&l, ends_at, now), answer_at);
@@ -117,7 +117,7 @@ static void with_a_filter_it_lasts_until_a_tenth_is_left(void **state)
                 ends_at = now <= lost_at && now % l.margin_ms == 0 ? now + ttl_ms : ends_at;
                 if (step == LIFETIME_PUT) {
                     assert_true(now < ends_at - 2 * l.margin_ms);
-                    (void)lifetime_put(&l, !l.put_at, now);
+                    (void)lifetime_record_put(&l, !l.put_at, now);
                 }
                 assert_true(l.put_at + lifetime_linger_ms(&l) <= lifetime_gone_by(&l, ends_at));
                 assert_true(l.put_at + lifetime_linger_ms(&l) <= lifetime_gone_by(&l, now));
@@ -143,7 +143,7 @@ static void is_not_put_after_a_pause(void **state)
     struct address_lifetime l = lifetime_of(10000);
 
     (void)state;
-    (void)lifetime_put(&l, true, 1000);
+    (void)lifetime_record_put(&l, true, 1000);
     assert_int_equal(lifetime_step(&l, 11000, 7700), LIFETIME_PUT);
     assert_int_equal(lifetime_step(&l, 11000, 7750), LIFETIME_REMOVE);
     l.put_at = 0;
@@ -159,7 +159,7 @@ static void announcements_become_rare(void **state)
 
     (void)state;
     for (uint64_t now = 1000; now < 61000; now = lifetime_due(&l, 100000, now)) {
-        count += lifetime_put(&l, now == 1000, now);
+        count += lifetime_record_put(&l, now == 1000, now);
         assert_true(now != 1050 || count == 2);
     }
     assert_int_equal(count, 13);
@@ -192,12 +192,12 @@ static void a_late_message_is_not_sent(void **state)
 
     (void)state;
     assert_int_equal(socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0, ends), 0);
-    assert_int_equal(timely_send(ends[0], &message, now), -ETIME);
+    assert_int_equal(send_before_deadline(ends[0], &message, now), -ETIME);
     paused_until = now + 200;
-    assert_int_equal(timely_send(ends[0], &message, now + 10), -ETIME);
+    assert_int_equal(send_before_deadline(ends[0], &message, now + 10), -ETIME);
     paused_until = 0;
     assert_int_equal(read(ends[1], &byte, 1), -1);
-    assert_int_equal(timely_send(ends[0], &message, now + 3600000), 0);
+    assert_int_equal(send_before_deadline(ends[0], &message, now + 3600000), 0);
     assert_int_equal(read(ends[1], &byte, 1), 1);
     (void)close(ends[0]);
     (void)close(ends[1]);
@@ -243,12 +243,12 @@ static uint64_t shunned_ms(uint64_t answers_ms)
     struct vacancy v = vacancy_begin(false, false, WON_AT);
     uint64_t now = WON_AT;
 
-    assert_false(vacancy_is_shunned(&v, true, now));
-    vacancy_shun(&v, now);
-    while (vacancy_is_shunned(&v, now <= WON_AT + answers_ms, now)) {
+    assert_false(vacancy_is_backing_off(&v, true, now));
+    vacancy_start_backoff(&v, now);
+    while (vacancy_is_backing_off(&v, now <= WON_AT + answers_ms, now)) {
         now++;
     }
-    assert_false(vacancy_is_shunned(&v, true, now + 1));
+    assert_false(vacancy_is_backing_off(&v, true, now + 1));
     return now - WON_AT;
 }
 

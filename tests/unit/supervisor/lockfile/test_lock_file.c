@@ -170,9 +170,9 @@ static void the_command_line_wins(void **state)
 
     (void)ctl_fail(&error, -RD_EINVALID, "wrong");
     error.status = 7;
-    assert_int_equal(lock_file_blame(&inv, inv.line[OPT_TTL], &error), -RD_EINVALID);
+    assert_int_equal(lock_file_locate_error(&inv, inv.line[OPT_TTL], &error), -RD_EINVALID);
     assert_string_equal(error.message, "wrong");
-    assert_int_equal(lock_file_blame(&inv, inv.addresses.line[0], &error), -RD_EINVALID);
+    assert_int_equal(lock_file_locate_error(&inv, inv.addresses.line[0], &error), -RD_EINVALID);
     assert_string_equal(error.message, "f:5: wrong");
     assert_int_equal(error.status, 7);
 }

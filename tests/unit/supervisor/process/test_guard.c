@@ -57,10 +57,10 @@ static int until(enum guard_report_type wanted)
 
     for (;;) {
         int code = guard_next(&guard, &r);
-        if (code == 1 && r.news == wanted) {
+        if (code == 1 && r.type == wanted) {
             return r.value;
         }
-        assert_true(code == 0 || (code == 1 && (r.news == GUARD_STARTED || r.news == GUARD_ENDED)));
+        assert_true(code == 0 || (code == 1 && (r.type == GUARD_STARTED || r.type == GUARD_ENDED)));
         assert_true(mono_now_ms() < deadline);
         (void)poll(&(struct pollfd){.fd = guard.fd, .events = POLLIN}, 1, 100);
     }
@@ -135,7 +135,7 @@ static void reports_a_program_that_cannot_run(void **state)
 static void last_reports_are_received(void **state)
 {
     const struct guard_times times = {.term_at = UINT64_MAX, .kill_at = UINT64_MAX};
-    const struct guard_report said = {.news = GUARD_GONE, .value = 3};
+    const struct guard_report said = {.type = GUARD_GONE, .value = 3};
     struct guard_report heard = {0};
     int ends[2];
 
@@ -146,7 +146,7 @@ static void last_reports_are_received(void **state)
     assert_int_equal(send(ends[1], &said, sizeof said, 0), sizeof said);
     assert_int_equal(close(ends[1]), 0);
     assert_int_equal(guard_next(&guard, &heard), 1);
-    assert_int_equal(heard.news, GUARD_GONE);
+    assert_int_equal(heard.type, GUARD_GONE);
     assert_int_equal(heard.value, 3);
     assert_int_equal(guard_next(&guard, &heard), -EPIPE);
     assert_int_equal(close(ends[0]), 0);
@@ -159,7 +159,7 @@ static struct guard_report until_gone(void)
     uint64_t deadline = mono_now_ms() + GIVE_UP_MS;
 
     while (guard_next(&guard, &r) >= 0) {
-        assert_true(r.news != GUARD_NOT_RUN);
+        assert_true(r.type != GUARD_NOT_RUN);
         assert_true(mono_now_ms() < deadline);
         (void)poll(&(struct pollfd){.fd = guard.fd, .events = POLLIN}, 1, 100);
     }
@@ -171,7 +171,7 @@ static void runs_nothing_after_the_deadline(void **state)
     (void)state;
     start("echo x", 0, 0, LONG_MS);
     struct guard_report r = until_gone();
-    assert_int_equal(r.news, GUARD_GONE);
+    assert_int_equal(r.type, GUARD_GONE);
     assert_int_equal(poll(&(struct pollfd){.fd = lines[0], .events = POLLIN}, 1, GIVE_UP_MS), 1);
     char c;
     assert_int_equal(read(lines[0], &c, 1), 0); /* nothing was written */
@@ -186,7 +186,7 @@ static void ends_the_program_at_the_deadline(void **state)
 
     (void)state;
     start(STUBBORN, 300, 400, LONG_MS);
-    (void)until(GUARD_SILENCE);
+    (void)until(GUARD_EXPIRED);
     assert_true(mono_now_ms() - began >= 300);
     (void)until(GUARD_KILLING);
     assert_true(mono_now_ms() - began >= 400);
@@ -279,7 +279,7 @@ static void kills_a_chain_of_forks(void **state)
           LONG_MS, LONG_MS, 1);
     expect_ready();
     guard_stop(&guard);
-    assert_int_equal(until_gone().news, GUARD_GONE);
+    assert_int_equal(until_gone().type, GUARD_GONE);
     expect_nothing_left();
 }
 

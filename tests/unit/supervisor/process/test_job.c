@@ -35,13 +35,13 @@ static void a_lease_that_ends_is_lost_although_the_guardian_hangs(void **state)
     assert_int_equal(job_start(&job, &command, &deadline), 0);
     assert_int_equal(kill(job.guard.pid, SIGSTOP), 0);
     job_turn(&job, now);
-    assert_false(job.silent || job.gone);
+    assert_false(job.has_expired || job.gone);
     while (!job.gone) {
         assert_true(mono_now_ms() < now + GIVE_UP_MS);
         job_turn(&job, deadline.ends_at);
         (void)poll(NULL, 0, 2);
     }
-    assert_true(job.silent && job.forsaken);
+    assert_true(job.has_expired && job.guardian_died);
     job_end(&job);
 }
 

@@ -117,14 +117,14 @@ static void so_does_the_guardian_of_units(void **state)
         skip();
     }
     assert_non_null(mkdtemp(dir));
-    assert_int_equal(gate_put(dir, "cgroup.kill", &text), 0);
+    assert_int_equal(gate_write_file(dir, "cgroup.kill", &text), 0);
     buf_printf(&text, "/none\n%s\n", dir);
-    assert_int_equal(gate_list_groups(dir, &text), 0);
+    assert_int_equal(gate_list_cgroups(dir, &text), 0);
     run_guardian(enforce_units);
-    assert_int_equal(gate_get(dir, "cgroup.kill", &killed), 0);
+    assert_int_equal(gate_read_file(dir, "cgroup.kill", &killed), 0);
     assert_string_equal(buf_str(&killed), "1");
-    gate_remove(dir, "cgroup.kill");
-    gate_remove(dir, "groups");
+    gate_remove_file(dir, "cgroup.kill");
+    gate_remove_file(dir, "groups");
     assert_int_equal(rmdir(dir), 0);
     buf_done(&text);
     buf_done(&killed);

@@ -130,7 +130,7 @@ static void ends_a_script_at_its_limit(void **state)
     }
     start_until_it_speaks(
         TASK(SHELL("trap 'exit 7' TERM; echo; while :; do :; done"), .has_grace = true));
-    runner_limit(&r, 0);
+    runner_shorten_limit(&r, 0);
     await_end();
     assert_true(r.end.is_late);
     assert_int_equal(r.end.status, 7);

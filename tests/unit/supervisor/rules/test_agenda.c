@@ -122,7 +122,7 @@ static void run_line(const char *line, const char *text, struct buf *right)
     if (has(line, "lock")) {
         const struct unit_machine_settings settings = {.grace_ms = number(line, "grace=", 90000),
                                                  .start_ms = number(line, "check-start=", 0),
-                                                 .ends_users = has(line, "force-unmount"),
+                                                 .kills_mount_users = has(line, "force-unmount"),
                                                  .is_dry = has(line, "dry-run"),
                                                  .overrides.needs_no_barrier =
                                                      has(line, "barrier=none")};
@@ -159,7 +159,7 @@ static bool ends_with_a_named_unit(const struct model *m)
             const char *other = world_get(&w.units[unit], relations[i % COUNT(relations)]);
 
             ends[unit] |=
-                unit < w.agenda.group.named || (*other && !unit_name_is(names[unit], ".target") &&
+                unit < w.agenda.group.named || (*other && !unit_name_has_suffix(names[unit], ".target") &&
                                                ends[world_unit(&w, other) - w.units]);
         }
     }

@@ -31,16 +31,16 @@ static void take_event(const char *line, mono_ms now)
         facts = (struct attach_facts){0};
         attach_release(&attach, now);
     } else if (has(line, "retune")) {
-        attach_retune(&attach, &rules, now);
+        attach_set_rules(&attach, &rules, now);
     } else if (has(line, "facts")) {
         facts = (struct attach_facts){number(line, "claim=", facts.claim_until),
                                       has(line, "paused"), has(line, "served"),
                                       number(line, "consultation=", facts.consultation),
                                       number(line, "timeouts=", facts.timeouts)};
     } else if (has(line, "here") || has(line, "elsewhere")) {
-        attach_take(&attach, has(line, "here") ? ATTACH_HERE : ATTACH_ELSEWHERE, now);
+        attach_record_answer(&attach, has(line, "here") ? ATTACH_HERE : ATTACH_ELSEWHERE, now);
     } else if (!has(line, "timer")) {
-        attach_take(&attach, ATTACH_NO_ANSWER, now);
+        attach_record_answer(&attach, ATTACH_NO_ANSWER, now);
     }
 }
 

@@ -58,7 +58,7 @@ static void failures_count_after_the_start_period(void **state)
 
     (void)state;
     begin(&check_rules_default);
-    while (check('n') == CHECK_EXCUSED) {
+    while (check('n') == CHECK_STILL_STARTING) {
         count++;
     }
     assert_in_range(count, 30, 60);
@@ -74,7 +74,7 @@ static void a_check_that_began_in_the_start_period_does_not_count(void **state)
     (void)state;
     begin(&(struct check_rules){
         .interval_ms = 50, .timeout_ms = 900, .start_ms = 100, .failures = 1});
-    assert_int_equal(check('h'), CHECK_EXCUSED);
+    assert_int_equal(check('h'), CHECK_STILL_STARTING);
     assert_int_equal(check('h'), CHECK_FAILED);
 }
 
@@ -92,7 +92,7 @@ static void the_first_success_is_noticed_early(void **state)
     for (uint64_t ready_ms = 0; ready_ms < 20000; ready_ms += 7) {
         begin(&check_rules_default);
         while (check_plan_next_at(&plan) < BEGAN + ready_ms) {
-            assert_int_equal(check('n'), CHECK_EXCUSED);
+            assert_int_equal(check('n'), CHECK_STILL_STARTING);
         }
         assert_int_equal(check('y'), CHECK_GOOD);
         assert_true(now - BEGAN <= ready_ms + 10 + (ready_ms < 8000 ? ready_ms / 4 : 2000));

@@ -40,7 +40,7 @@ static void asks_only_when_woken_while_it_does_not_lead(void **state)
 {
     (void)state;
     assert_true(deadline_due(&d) == UINT64_MAX);
-    deadline_wake(&d);
+    deadline_ask_now(&d);
     assert_int_equal(deadline_due(&d), 0);
     assert_int_equal(ask(1000, 1001, false, 6, 0), DEADLINE_NONE);
     assert_true(deadline_due(&d) == UINT64_MAX);
@@ -64,7 +64,7 @@ static void does_not_start_with_a_short_rest_of_a_lease(void **state)
 static void waits_for_a_claim_that_leaves_time_for_an_address(void **state)
 {
     (void)state;
-    d.least_ms = 2500;
+    d.min_claim_ms = 2500;
     assert_int_equal(ask(1000, 1501, true, 7, 3000), DEADLINE_NONE);
     assert_int_equal(deadline_due(&d), 1750);
     assert_int_equal(ask(1750, 1760, true, 7, 3000), DEADLINE_BEGINS);
@@ -74,10 +74,10 @@ static void continues_with_each_answer(void **state)
 {
     (void)state;
     assert_int_equal(ask(1000, 1001, true, 7, 300), DEADLINE_BEGINS);
-    assert_int_equal(ask(1075, 1076, true, 7, 400), DEADLINE_GOES_ON);
+    assert_int_equal(ask(1075, 1076, true, 7, 400), DEADLINE_CONTINUES);
     assert_int_equal(d.ends_at, 1475);
     assert_int_equal(deadline_kill_at(&d), 1435);
-    assert_int_equal(ask(1175, 1176, true, 7, 100), DEADLINE_GOES_ON);
+    assert_int_equal(ask(1175, 1176, true, 7, 100), DEADLINE_CONTINUES);
     assert_int_equal(d.ends_at, 1475); /* an earlier claim stays valid */
     assert_int_equal(deadline_margin_ms(&d), 40);
     assert_int_equal(deadline_due(&d), 1200);
@@ -87,9 +87,9 @@ static void asks_at_intervals(void **state)
 {
     (void)state;
     assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
-    assert_int_equal(ask(1100, 1390, true, 7, 400), DEADLINE_GOES_ON);
+    assert_int_equal(ask(1100, 1390, true, 7, 400), DEADLINE_CONTINUES);
     assert_int_equal(deadline_due(&d), 1395);
-    assert_int_equal(ask(1395, 1396, true, 7, 4), DEADLINE_GOES_ON);
+    assert_int_equal(ask(1395, 1396, true, 7, 4), DEADLINE_CONTINUES);
     assert_int_equal(deadline_due(&d), 1401);
 }
 
@@ -101,10 +101,10 @@ static void is_woken_while_a_question_is_open(void **state)
     assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
     deadline_asked(&d, 1100);
     assert_true(deadline_due(&d) == UINT64_MAX);
-    deadline_wake(&d);
+    deadline_ask_now(&d);
     assert_true(deadline_due(&d) == UINT64_MAX);
     assert_int_equal(deadline_answered(&d, &(struct deadline_answer){true, 7, 400}, 1101),
-                     DEADLINE_GOES_ON);
+                     DEADLINE_CONTINUES);
     assert_int_equal(deadline_due(&d), 0);
 }
 
@@ -124,7 +124,7 @@ static void is_lost(void **state)
     (void)begin(state);
     assert_int_equal(ask(1000, 1001, true, 7, 400), DEADLINE_BEGINS);
     deadline_lose(&d);
-    deadline_wake(&d);
+    deadline_ask_now(&d);
     assert_true(deadline_due(&d) == UINT64_MAX);
 }
 
@@ -161,7 +161,7 @@ static void a_skipped_answer_extends_nothing(void **state)
     deadline_skip_answer(&d);
     assert_int_equal(deadline_due(&d), 0);
     assert_int_equal(d.ends_at, 1400);
-    assert_int_equal(ask(1200, 1201, true, 7, 400), DEADLINE_GOES_ON);
+    assert_int_equal(ask(1200, 1201, true, 7, 400), DEADLINE_CONTINUES);
 }
 
 static void a_contestant_renews_while_it_waits(void **state)

@@ -14,7 +14,7 @@ static enum probe_round_result round_with(struct probe_round *h, uint32_t answer
     for (uint32_t i = 0; i < answers; i++) {
         probe_round_add_reply(h, PROBE_REPLY_ANSWER, one_mac);
     }
-    return hearing_end_round(h);
+    return probe_round_end(h);
 }
 
 static void only_the_numbers_of_a_table_are_no_host(void **state)
@@ -24,11 +24,11 @@ static void only_the_numbers_of_a_table_are_no_host(void **state)
         const bool is_table = answers == 1 || answers == 5;
         struct probe_round h = {0};
 
-        assert_int_equal(round_with(&h, 0), HEARD_NO_HOST);
-        assert_int_equal(round_with(&h, 1), HEARD_UNCLEAR);
-        assert_true(h.asks_one && !h.pings);
+        assert_int_equal(round_with(&h, 0), PROBE_ROUND_NO_HOST);
+        assert_int_equal(round_with(&h, 1), PROBE_ROUND_UNCLEAR);
+        assert_true(h.has_unicast_probes && !h.pings);
         assert_int_equal(round_with(&h, answers),
-                         is_table || !answers ? HEARD_NO_HOST : HEARD_HOST);
+                         is_table || !answers ? PROBE_ROUND_NO_HOST : PROBE_ROUND_HOST);
         assert_int_equal(h.pings, is_table);
     }
 }
@@ -39,16 +39,16 @@ static void a_table_does_not_hide_a_host(void **state)
 
     (void)state;
     probe_round_add_reply(&h, PROBE_REPLY_OWN, other_mac);
-    assert_int_equal(round_with(&h, 0), HEARD_UNCLEAR);
+    assert_int_equal(round_with(&h, 0), PROBE_ROUND_UNCLEAR);
     assert_true(h.pings);
     probe_round_add_reply(&h, PROBE_REPLY_OWN, other_mac);
-    assert_int_equal(round_with(&h, 0), HEARD_NO_HOST);
-    assert_int_equal(round_with(&h, 1), HEARD_UNCLEAR);
+    assert_int_equal(round_with(&h, 0), PROBE_ROUND_NO_HOST);
+    assert_int_equal(round_with(&h, 1), PROBE_ROUND_UNCLEAR);
     probe_round_add_reply(&h, PROBE_REPLY_PROOF, other_mac);
-    assert_int_equal(round_with(&h, 5), HEARD_HOST);
-    assert_memory_equal(&h.speaker, &other_mac, sizeof other_mac);
+    assert_int_equal(round_with(&h, 5), PROBE_ROUND_HOST);
+    assert_memory_equal(&h.responder, &other_mac, sizeof other_mac);
     probe_round_add_reply(&h, PROBE_REPLY_ANSWER, other_mac);
-    assert_int_equal(round_with(&h, 0), HEARD_HOST);
+    assert_int_equal(round_with(&h, 0), PROBE_ROUND_HOST);
 }
 
 int main(void)

@@ -92,7 +92,7 @@ static void end_call(struct world *w, struct host *h)
         h->was_heard = h->answer != ATTACH_NO_ANSWER;
         h->was_here = h->was_heard ? h->answer == ATTACH_HERE : h->was_here;
     }
-    attach_take(&h->attach, h->answer, w->now);
+    attach_record_answer(&h->attach, h->answer, w->now);
 }
 
 static void leave(struct world *w, struct host *h)

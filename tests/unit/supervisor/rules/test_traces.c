@@ -60,7 +60,7 @@ static void begin(const char *line)
                                            .wait_ms = number(line, "wait=", UINT64_MAX),
                                            .tries_once = has(line, "once"),
                                            .prefer_ms = 30000,
-                                           .stays = has(line, "stays"),
+                                           .rejoins_queue = has(line, "stays"),
                                            .follows_start = has(line, "follows"),
                                            .consults = has(line, "consults"),
                                            .has_ready = has(line, "ready"),
@@ -118,7 +118,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
         .is_recorded = has(line, "recorded"),
         .trouble = {.code = code,
                     .status = (int)number(line, "status=", 0),
-                    .may_pass = has(line, "passing"),
+                    .is_transient = has(line, "passing"),
                     .text = text,
                     .ending = choice(line, endings, COUNT(endings))},
         .answer = {.to = choice(line, queries, COUNT(queries)),
@@ -140,7 +140,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
                             : has(line, "paused")    ? "it is paused"
                                                      : NULL,
                    .is_paused_here = has(line, "paused-here"),
-                   .is_outdone = has(line, "outdone"),
+                   .has_better_candidate = has(line, "outdone"),
                    .is_last_resort = has(line, "last-resort"),
                    .is_preferred = has(line, "preferred"),
                    .failures = number(line, "failures=", 0),
@@ -152,7 +152,7 @@ static struct supervisor_event event_of(const char *line, const char *text)
 
 static void put_query(const struct query *q, struct buf *out)
 {
-    buf_printf(out, "send %s%s%s", queries[q->type], q->names_group ? " group" : "",
+    buf_printf(out, "send %s%s%s", queries[q->type], q->binds_to_cgroup ? " group" : "",
                q->runs ? " runs" : "");
     buf_printf(out, "%s%s%s%s", q->stops ? " stops" : "", q->is_check_failing ? " doubtful" : "",
                q->is_proven ? " proven" : "", q->is_stuck ? " stuck" : "");
@@ -178,8 +178,8 @@ static void put_query(const struct query *q, struct buf *out)
         buf_printf(out, " %s", endings[q->ending]);
     }
     buf_put_str(out, q->was_killed ? " killed" : "");
-    if (q->only_entry) {
-        buf_printf(out, " entry=%" PRIu64, q->only_entry);
+    if (q->only_if_revision) {
+        buf_printf(out, " entry=%" PRIu64, q->only_if_revision);
     }
 }
 

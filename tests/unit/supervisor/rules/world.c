@@ -103,7 +103,7 @@ void world_set(struct world *w, struct model *m, const char *word)
             put(m, "SubState", states[i].sub);
             put(m, "Result", states[i].result);
             m->has_processes =
-                states[i].has_processes && unit_name_is(m->name, ".service") && !is_set_up(m);
+                states[i].has_processes && unit_name_has_suffix(m->name, ".service") && !is_set_up(m);
             (void)snprintf(number, sizeof number, "%u", ++w->invocations);
             if (states[i].is_new) {
                 put(m, "InvocationID", number);
@@ -279,7 +279,7 @@ static void list_groups(struct world *w)
     UNIT_GROUP_EACH (&w->agenda.group, s) {
         struct model *m = s->is_guarded ? world_unit(w, s->unit.id) : NULL;
 
-        for (uint32_t i = 0; m && world_get(m, "tells-its-group")[0] && i < UNIT_GROUPS; i++) {
+        for (uint32_t i = 0; m && world_get(m, "tells-its-group")[0] && i < UNIT_CGROUPS; i++) {
             if (unit_cgroup(&s->unit, i)[0]) {
                 say(w, "list ");
                 buf_put_str(&w->story, unit_cgroup(&s->unit, i));
@@ -407,7 +407,7 @@ static uint32_t step(struct world *w, const struct unit_event *event)
     static struct unit_actions chores;
     struct unit_event seen = *event;
 
-    seen.sight = unit_machine_needs_package_state(&w->agenda, event->type) ? &w->sight : NULL;
+    seen.package_state = unit_machine_needs_package_state(&w->agenda, event->type) ? &w->sight : NULL;
     UNIT_GROUP_EACH (&w->agenda.group, s) {
         s->unit.has_processes = s->is_guarded && world_unit(w, s->unit.id)->has_processes;
     }
@@ -437,7 +437,7 @@ static bool take_turn(struct world *w)
         event.type = act(w, action, &event, &text) ? UNIT_EVENT_ACTED : UNIT_EVENT_TIMER;
     } else if (w->looks && !w->hangs) {
         UNIT_GROUP_EACH (&w->agenda.group, s) {
-            if (s->is_asked) {
+            if (s->is_in_poll) {
                 show(w, world_unit(w, s->name), &text);
             }
         }

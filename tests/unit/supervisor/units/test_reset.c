@@ -32,7 +32,7 @@ static bool has(const char *name, const char *text)
 {
     struct buf content = BUF_INIT;
 
-    assert_int_equal(gate_get(root, name, &content), 0);
+    assert_int_equal(gate_read_file(root, name, &content), 0);
     const bool is_there = strstr(buf_str(&content), text);
     buf_done(&content);
     return is_there;
@@ -53,8 +53,8 @@ static int set_up(void **state)
     shell("mkdir -p dev proc/self/ns && touch dev/kmsg proc/sysrq-trigger");
     assert_int_equal(reset_open(&r, root, root, "db"), 0);
     assert_ptr_equal(strstr(r.trigger, root), r.trigger);
-    r.healing->after_ms = AFTER_MS;
-    healing_arm(r.healing);
+    r.timer->after_ms = AFTER_MS;
+    reset_timer_arm(r.timer);
     return 0;
 }
 
@@ -68,11 +68,11 @@ static int tear_down(void **state)
 static void the_time_counts_from_the_first_kill(void **state)
 {
     (void)state;
-    assert_int_equal(healing_reset_at(r.healing, KILL_AT + 5), KILL_AT + 5 + AFTER_MS);
+    assert_int_equal(reset_timer_due(r.timer, KILL_AT + 5), KILL_AT + 5 + AFTER_MS);
     assert_false(resets_at(&r, KILL_AT));
     assert_false(resets_at(&r, KILL_AT + AFTER_MS - 1));
     assert_false(has("dev/kmsg", "raftctl"));
-    assert_int_equal(healing_reset_at(r.healing, KILL_AT + 5), KILL_AT + AFTER_MS);
+    assert_int_equal(reset_timer_due(r.timer, KILL_AT + 5), KILL_AT + AFTER_MS);
     assert_true(resets_at(&r, KILL_AT + AFTER_MS));
     assert_true(has("dev/kmsg", "<2>raftctl: the units of the lock db do not stop"));
     assert_false(resets_at(&r, KILL_AT + AFTER_MS + 5)); /* a failed reset floods no log */
@@ -82,19 +82,19 @@ static void no_reset_follows_a_proof(void **state)
 {
     (void)state;
     assert_false(resets_at(&r, KILL_AT));
-    healing_disarm(r.healing);
+    reset_timer_disarm(r.timer);
     assert_false(resets_at(&r, KILL_AT + AFTER_MS));
-    healing_arm(r.healing);
+    reset_timer_arm(r.timer);
     assert_false(resets_at(&r, KILL_AT + 2 * AFTER_MS)); /* the next claim has its own time */
 }
 
 static void no_reset_comes_without_the_key(void **state)
 {
     (void)state;
-    r.healing->after_ms = 0;
+    r.timer->after_ms = 0;
     assert_false(resets_at(&r, KILL_AT));
     assert_false(resets_at(&r, KILL_AT + AFTER_MS));
-    assert_int_equal(healing_reset_at(r.healing, KILL_AT), UINT64_MAX);
+    assert_int_equal(reset_timer_due(r.timer, KILL_AT), UINT64_MAX);
 }
 
 static void another_process_goes_on_with_the_time(void **state)

@@ -26,10 +26,10 @@ static void a_lease_counts_when_it_is_renewed(void **state)
     struct absence a = {.before = with(2)};
 
     (void)state;
-    assert_false(presence_is_shown(TTL_MS, TTL_MS - 1001, 1000));
-    assert_true(presence_is_shown(TTL_MS, TTL_MS - 1000, 1000));
-    assert_false(presence_is_shown(TTL_MS, 0, TTL_MS));
-    assert_true(presence_is_shown(ABSENCE_LIMIT_MS + 1, 1, 0));
+    assert_false(presence_lease_counts(TTL_MS, TTL_MS - 1001, 1000));
+    assert_true(presence_lease_counts(TTL_MS, TTL_MS - 1000, 1000));
+    assert_false(presence_lease_counts(TTL_MS, 0, TTL_MS));
+    assert_true(presence_lease_counts(ABSENCE_LIMIT_MS + 1, 1, 0));
     assert_int_equal(absence_evaluate(&a, with(0), 0), ABSENCE_AWAY);
     assert_int_equal(absence_evaluate(&a, with(2), 1), ABSENCE_BACK);
 }

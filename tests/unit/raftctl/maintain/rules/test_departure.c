@@ -73,14 +73,14 @@ static void a_removal_keeps_a_service_that_cannot_move(void **state)
     (void)state;
     alone.f.keeps_services = alone.f.force = alone.f.has_standby = true;
     NEXT(&alone, HELD);
-    assert_true(departure_strands(&alone.d, DEPARTURE_HELD, &alone.f));
+    assert_true(departure_strands_service(&alone.d, DEPARTURE_HELD, &alone.f));
     NEXT(&job, JOB);
-    assert_false(departure_strands(&job.d, DEPARTURE_JOB, &job.f));
+    assert_false(departure_strands_service(&job.d, DEPARTURE_JOB, &job.f));
     NEXT(&lost, MOVED);
-    assert_false(departure_strands(&lost.d, DEPARTURE_MOVED, &lost.f));
+    assert_false(departure_strands_service(&lost.d, DEPARTURE_MOVED, &lost.f));
     hand_to(&lost, 0);
     NEXT(&lost, LOST);
-    assert_true(departure_strands(&lost.d, DEPARTURE_LOST, &lost.f));
+    assert_true(departure_strands_service(&lost.d, DEPARTURE_LOST, &lost.f));
 }
 
 static void stop_services_accepts_only_a_missing_standby(void **state)
@@ -194,7 +194,7 @@ static void only_force_or_a_removal_stops_a_holder_without_a_standby(void **stat
     NEXT(&w, HELD);
     w.f.force = true;
     NEXT(&w, INSIST);
-    w.f.reply_to_force = DEPARTURE_UNHEARD;
+    w.f.reply_to_force = DEPARTURE_TRY_AGAIN;
     NEXT(&w, LEAVING);
     w.f.reply_to_force = DEPARTURE_AGREED;
     NEXT(&w, STOPPING);

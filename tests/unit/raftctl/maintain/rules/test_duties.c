@@ -64,7 +64,7 @@ watch(enum exec_proof_result (*judge)(struct duties *, const struct duty_facts *
 }
 
 #define JUDGED(looks, verdict) assert_int_equal(watch(duties_evaluate, looks), EXEC_##verdict)
-#define TRIED(looks, verdict) assert_int_equal(watch(duties_try, looks), EXEC_##verdict)
+#define TRIED(looks, verdict) assert_int_equal(watch(duties_evaluate_locally, looks), EXEC_##verdict)
 
 static void hand_over(const char *first, const char *second)
 {
@@ -78,15 +78,15 @@ static void hand_over(const char *first, const char *second)
 static enum obstacle obstacle_with_verdicts(void)
 {
     for (uint32_t row = 1; row < cluster.count; row++) {
-        cluster.members[row].lacked = NULL;
+        cluster.members[row].missing_application = NULL;
         APPLICATION_VIEW_EACH (a, &facts.applications) {
-            if (!cluster.members[row].lacked && a->instances & 1 &&
+            if (!cluster.members[row].missing_application && a->instances & 1 &&
                 !((a->instances & ~a->failed) >> row & 1)) {
-                cluster.members[row].lacked = a->name.label;
+                cluster.members[row].missing_application = a->name.label;
             }
         }
     }
-    return duties_outlook(&facts).obstacle;
+    return duties_find_obstacle(&facts).obstacle;
 }
 
 static void stop_services_accepts_a_missing_standby_but_not_a_failed_one(void **state)
@@ -116,17 +116,17 @@ static void r11_a_service_needs_an_instance_on_the_next_leader(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         begin(1, cases[i].first, cases[i].second);
-        assert_int_equal(duties_stranded(&facts, 0), cases[i].on_best);
-        assert_int_equal(duties_stranded(&facts, 3), cases[i].on_third);
-        assert_int_equal(duties_stranded(&facts, 1), 0);
+        assert_int_equal(duties_stranded_services(&facts, 0), cases[i].on_best);
+        assert_int_equal(duties_stranded_services(&facts, 3), cases[i].on_third);
+        assert_int_equal(duties_stranded_services(&facts, 1), 0);
         lead(2);
-        assert_int_equal(duties_stranded(&facts, 0), 0);
+        assert_int_equal(duties_stranded_services(&facts, 0), 0);
     }
     begin(1, "cc-", "---");
     cluster.members[1].is_drained = true;
-    assert_int_equal(duties_stranded(&facts, 0), 1);
+    assert_int_equal(duties_stranded_services(&facts, 0), 1);
     cluster.members[2].is_drained = true;
-    assert_int_equal(duties_stranded(&facts, 0), 0);
+    assert_int_equal(duties_stranded_services(&facts, 0), 0);
 }
 
 static void m14_a_leader_needs_one_voter_with_all_that_works(void **state)
@@ -166,13 +166,13 @@ static void m14_reads_the_verdicts_of_the_leader(void **state)
 {
     (void)state;
     begin(1, "cff", "ccc");
-    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
-    cluster.members[1].lacked = "a";
-    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_NONE);
-    cluster.members[2].lacked = "b";
-    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_FAILED);
-    cluster.members[1].lacked = "b";
-    assert_int_equal(duties_outlook(&facts).obstacle, OBSTACLE_APPLICATION);
+    assert_int_equal(duties_find_obstacle(&facts).obstacle, OBSTACLE_NONE);
+    cluster.members[1].missing_application = "a";
+    assert_int_equal(duties_find_obstacle(&facts).obstacle, OBSTACLE_NONE);
+    cluster.members[2].missing_application = "b";
+    assert_int_equal(duties_find_obstacle(&facts).obstacle, OBSTACLE_FAILED);
+    cluster.members[1].missing_application = "b";
+    assert_int_equal(duties_find_obstacle(&facts).obstacle, OBSTACLE_APPLICATION);
 }
 
 static void m12_a_voter_that_raftd_rules_out_is_not_awaited(void **state)
@@ -209,9 +209,9 @@ static void m15_broken_members_go_first(void **state)
 {
     (void)state;
     begin(2, "ccf", "ccc");
-    assert_true(duties_outlook(&facts).others_need_repair);
+    assert_true(duties_find_obstacle(&facts).others_need_repair);
     begin(2, "fFc", "---");
-    assert_false(duties_outlook(&facts).others_need_repair);
+    assert_false(duties_find_obstacle(&facts).others_need_repair);
     JUDGED(1, LASTS);
 }
 

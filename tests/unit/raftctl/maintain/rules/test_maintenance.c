@@ -26,8 +26,8 @@ static enum maintenance_act step(struct world *w)
 
     act = act == MAINTENANCE_POLL ? maintenance_next(&w->m, &w->f) : act;
     w->f.succeeded = true;
-    if (act == MAINTENANCE_TAKE || act == MAINTENANCE_RETURN) {
-        w->f.permit = act == MAINTENANCE_TAKE ? MAINTENANCE_OWN : MAINTENANCE_FREE;
+    if (act == MAINTENANCE_TAKE_PERMIT || act == MAINTENANCE_RETURN_PERMIT) {
+        w->f.permit = act == MAINTENANCE_TAKE_PERMIT ? MAINTENANCE_OWN : MAINTENANCE_FREE;
     } else if (act == MAINTENANCE_DRAIN || act == MAINTENANCE_UNDRAIN) {
         w->f.is_drained = act == MAINTENANCE_DRAIN;
     }
@@ -40,7 +40,7 @@ static struct world drained(struct maintenance m)
 {
     struct world w = world_of(m);
 
-    NEXT(&w, TAKE);
+    NEXT(&w, TAKE_PERMIT);
     NEXT(&w, DRAIN);
     return w;
 }
@@ -58,14 +58,14 @@ static struct world working(struct maintenance m)
 static void expect_retreat(struct world *w)
 {
     NEXT(w, UNDRAIN);
-    NEXT(w, RETURN);
+    NEXT(w, RETURN_PERMIT);
     NEXT(w, BACK_OFF);
 }
 
 static void expect_return(struct world *w)
 {
     NEXT(w, UNDRAIN);
-    NEXT(w, RETURN);
+    NEXT(w, RETURN_PERMIT);
     NEXT(w, FINISH);
 }
 
@@ -91,7 +91,7 @@ static void m1_a_permit_that_was_released_is_taken_again(void **state)
     w.f.permit = MAINTENANCE_FREE;
     NEXT(&w, UNDRAIN);
     NEXT(&w, BACK_OFF);
-    NEXT(&w, TAKE);
+    NEXT(&w, TAKE_PERMIT);
 }
 
 static void m1_a_write_that_arrives_late_is_undone(void **state)
@@ -101,7 +101,7 @@ static void m1_a_write_that_arrives_late_is_undone(void **state)
     (void)state;
     w.f.permit = MAINTENANCE_OWN;
     w.f.quorum = MAINTENANCE_NEEDED;
-    NEXT(&w, RETURN);
+    NEXT(&w, RETURN_PERMIT);
 }
 
 static void m2_it_waits_for_a_sure_quorum(void **state)
@@ -116,7 +116,7 @@ static void m2_it_waits_for_a_sure_quorum(void **state)
     w.f.lacks_peers = true;
     NEXT(&w, REFUSE);
     w.m = (struct maintenance){.force = true};
-    NEXT(&w, TAKE);
+    NEXT(&w, TAKE_PERMIT);
 }
 
 static void m2_it_asks_again_after_the_drain(void **state)
@@ -149,7 +149,7 @@ static void m2_it_asks_again_between_the_command_and_the_reboot(void **state)
     w.f.permit = MAINTENANCE_TAKEN;
     NEXT(&w, AWAIT_PERMIT);
     w.f.permit = MAINTENANCE_FREE;
-    NEXT(&w, TAKE);
+    NEXT(&w, TAKE_PERMIT);
     NEXT(&w, CONFIRM);
     NEXT(&w, REBOOT);
     w = working((struct maintenance){.reboots = true});
@@ -181,7 +181,7 @@ static void m3_a_job_is_awaited_until_the_limit(void **state)
     NEXT(&w, AWAIT_MOVES);
     w.f.is_late = true;
     NEXT(&w, UNDRAIN);
-    NEXT(&w, RETURN);
+    NEXT(&w, RETURN_PERMIT);
     NEXT(&w, GIVE_UP);
     w = world_of((struct maintenance){0});
     w.f.obstacles = obstacle_if(true, OBSTACLE_JOB);
@@ -207,7 +207,7 @@ static void m3_a_signal_undoes_the_drain(void **state)
     (void)state;
     w.f.must_end = true;
     NEXT(&w, UNDRAIN);
-    NEXT(&w, RETURN);
+    NEXT(&w, RETURN_PERMIT);
     NEXT(&w, GIVE_UP);
     w = drained((struct maintenance){0});
     w.f.must_end = true;
@@ -226,7 +226,7 @@ static void m4_a_lost_lock_ends_the_drain_and_comes_back(void **state)
     NEXT(&w, RECLAIM);
     NEXT(&w, RECLAIM);
     w.f.is_late = true;
-    NEXT(&w, RETURN);
+    NEXT(&w, RETURN_PERMIT);
     w.f.succeeded = false;
     w.f.permit = MAINTENANCE_OWN;
     NEXT(&w, FAIL_LOST);
@@ -251,7 +251,7 @@ static void m5_a_member_is_back_in_three_steps(void **state)
     w.f.is_late = true;
     NEXT(&w, AWAIT_QUEUES);
     w.f.is_in_queues = true;
-    NEXT(&w, RETURN);
+    NEXT(&w, RETURN_PERMIT);
     NEXT(&w, FINISH);
 }
 
@@ -273,7 +273,7 @@ static void m6_a_reboot_ends_only_in_the_next_boot(void **state)
     NEXT(&w, CONFIRM);
     NEXT(&w, REBOOT);
     NEXT(&w, LEAVE_TO_BOOT);
-    w.m = (struct maintenance){.is_resumed = true, .stays = w.m.stays};
+    w.m = (struct maintenance){.is_resumed = true, .survives_boot = w.m.survives_boot};
     assert_false(maintenance_after_boot(&w.m, false));
     assert_true(maintenance_after_boot(&w.m, true));
     expect_return(&w);
@@ -323,17 +323,17 @@ static void m7_no_boot_ends_a_failure_or_work_by_hand(void **state)
 static void m7_a_repeated_command_keeps_the_permit_until_it_succeeds(void **state)
 {
     struct world w =
-        world_of((struct maintenance){.has_command = true, .is_resumed = true, .stays = true});
+        world_of((struct maintenance){.has_command = true, .is_resumed = true, .survives_boot = true});
 
     (void)state;
     w.f.permit = MAINTENANCE_OWN;
     w.f.is_drained = true;
-    NEXT(&w, TAKE);
-    assert_true(w.m.stays);
+    NEXT(&w, TAKE_PERMIT);
+    assert_true(w.m.survives_boot);
     w.f.quorum = MAINTENANCE_NEEDED;
     NEXT(&w, AWAIT_QUORUM);
     w.f.quorum = MAINTENANCE_SPARE;
-    NEXT(&w, TAKE);
+    NEXT(&w, TAKE_PERMIT);
     NEXT(&w, CONFIRM);
     NEXT(&w, RUN);
     expect_return(&w);
@@ -343,17 +343,17 @@ static void m7_no_command_ends_work_by_hand(void **state)
 {
     for (int reboots = 0; reboots < 2; reboots++) {
         struct world w = world_of((struct maintenance){
-            .has_command = !reboots, .reboots = reboots, .is_resumed = true, .is_by_hand = true});
+            .has_command = !reboots, .reboots = reboots, .is_resumed = true, .is_manual = true});
 
         w.f.permit = MAINTENANCE_OWN;
         w.f.is_drained = true;
-        NEXT(&w, TAKE);
+        NEXT(&w, TAKE_PERMIT);
         NEXT(&w, CONFIRM);
         assert_int_equal(step(&w), reboots ? MAINTENANCE_REBOOT : MAINTENANCE_RUN);
         NEXT(&w, LEAVE_OPEN);
         assert_false(maintenance_after_boot(&w.m, true));
     }
-    struct world ended = working((struct maintenance){.is_resumed = true, .is_by_hand = true});
+    struct world ended = working((struct maintenance){.is_resumed = true, .is_manual = true});
 
     (void)state;
     expect_return(&ended);
@@ -398,10 +398,10 @@ static void m8_a_plain_drain_counts(void **state)
     w.f.other_is_drained = w.f.is_drained = true;
     NEXT(&w, AWAIT_UNDRAIN);
     w.f.other_is_drained = false;
-    NEXT(&w, TAKE);
+    NEXT(&w, TAKE_PERMIT);
     NEXT(&w, CONFIRM);
     NEXT(&w, RUN);
-    NEXT(&w, RETURN);
+    NEXT(&w, RETURN_PERMIT);
     NEXT(&w, FINISH);
 }
 
@@ -418,7 +418,7 @@ static void m9_the_permit_stays_until_the_clients_are_back_and_the_checks_pass(v
     w.f.lacks_clients = false;
     NEXT(&w, AWAIT_HOST);
     w.f.obstacles = 0;
-    NEXT(&w, RETURN);
+    NEXT(&w, RETURN_PERMIT);
 }
 
 static void m10_the_host_is_examined_before_and_after_the_drain(void **state)
@@ -480,10 +480,10 @@ static void m12_the_last_good_host_takes_the_leadership_back(void **state)
     NEXT(&w, AWAIT_EXEC);
     w.f.exec = EXEC_LASTS;
     NEXT(&w, UNDRAIN);
-    NEXT(&w, RETURN);
+    NEXT(&w, RETURN_PERMIT);
     NEXT(&w, FAIL_LOST);
     NEXT(&refused, UNDRAIN);
-    NEXT(&refused, RETURN);
+    NEXT(&refused, RETURN_PERMIT);
     NEXT(&refused, FAIL_LOST);
 }
 

@@ -20,7 +20,7 @@ static struct cluster_view view_of(int voters)
             members, json_pack("{s:i,s:s,s:o}", "id", id, "role", "voter", "cannot_reach",
                                id == 2 ? json_pack("[i]", 3) : json_array()));
     }
-    cluster_view_take(&v, json_pack("{s:{s:i},s:o}", "leader", "id", 1, "members", members));
+    cluster_view_set(&v, json_pack("{s:{s:i},s:o}", "leader", "id", 1, "members", members));
     return v;
 }
 
@@ -32,7 +32,7 @@ static void only_the_member_between_two_others_is_needed(void **state)
     assert_false(quorum_in(&v, (struct quorum_case){.stopped = 1}).writes);
     assert_true(quorum_in(&v, (struct quorum_case){.stopped = 2}).writes &&
                 quorum_in(&v, (struct quorum_case){.stopped = 3}).writes);
-    cluster_view_take(&v, NULL);
+    cluster_view_set(&v, NULL);
 }
 
 static void a_stop_does_not_count_on_the_present_leader(void **state)
@@ -42,7 +42,7 @@ static void a_stop_does_not_count_on_the_present_leader(void **state)
     (void)state;
     assert_false(quorum_in(&v, (struct quorum_case){.stopped = 4}).writes);
     assert_true(quorum_in(&v, (struct quorum_case){.stopped = 3}).writes);
-    cluster_view_take(&v, NULL);
+    cluster_view_set(&v, NULL);
 }
 
 static void a_stopped_member_counts_for_the_majority_and_a_removed_one_does_not(void **state)
@@ -52,7 +52,7 @@ static void a_stopped_member_counts_for_the_majority_and_a_removed_one_does_not(
     (void)state;
     assert_false(quorum_in(&v, (struct quorum_case){.stopped = 2}).writes);
     assert_true(quorum_in(&v, (struct quorum_case){.removed = 2}).writes);
-    cluster_view_take(&v, NULL);
+    cluster_view_set(&v, NULL);
 }
 
 static void a_removal_can_leave_the_missing_link_or_take_it_away(void **state)
@@ -63,7 +63,7 @@ static void a_removal_can_leave_the_missing_link_or_take_it_away(void **state)
     (void)state;
     assert_true(kept.writes && kept.tolerates == 0 && kept.with_all_links == 1);
     assert_int_equal(quorum_in(&v, (struct quorum_case){.removed = 2}).tolerates, 1);
-    cluster_view_take(&v, NULL);
+    cluster_view_set(&v, NULL);
 }
 
 static void the_member_in_maintenance_counts_as_stopped(void **state)
@@ -74,7 +74,7 @@ static void the_member_in_maintenance_counts_as_stopped(void **state)
     v.in_maintenance = 2;
     assert_int_equal(quorum_obstacles(&v, 3), obstacle_if(true, OBSTACLE_NEEDS_ABSENT));
     assert_int_equal(quorum_obstacles(&v, 2), 0);
-    cluster_view_take(&v, NULL);
+    cluster_view_set(&v, NULL);
 }
 
 /* Node 1 answers and leads. All links are up, and `member` has the problem. */
@@ -86,7 +86,7 @@ static struct cluster_view view_with(int voters, int member, const char *code)
     for (int id = 1; id <= voters; id++) {
         (void)json_array_append_new(members, json_pack("{s:i,s:s}", "id", id, "role", "voter"));
     }
-    cluster_view_take(&v, json_pack("{s:{s:i},s:{s:i},s:o,s:[{s:s,s:i}]}", "node", "id", 1,
+    cluster_view_set(&v, json_pack("{s:{s:i},s:{s:i},s:o,s:[{s:s,s:i}]}", "node", "id", 1,
                                     "leader", "id", 1, "members", members, "problems", "code", code,
                                     "member", member));
     return v;
@@ -117,7 +117,7 @@ static void the_problems_of_members_are_risks_for_a_stop(void **state)
 
         assert_int_equal(quorum_risks_of_stop(&v), obstacle_if(true, cases[i].risk));
         assert_int_equal(quorum_without_self(&v, 0) == MAINTENANCE_NEEDED, cases[i].is_needed);
-        cluster_view_take(&v, NULL);
+        cluster_view_set(&v, NULL);
     }
 }
 
@@ -131,7 +131,7 @@ static void a_removal_only_warns_of_an_unsteady_voter_that_stays(void **state)
     assert_int_equal(quorum_obstacles(&v, 3), 0);
     v.members[2].can_write = false; /* it is away just now */
     assert_true(obstacle_is_in(quorum_risks_of_stop(&v), OBSTACLE_UNSTEADY));
-    cluster_view_take(&v, NULL);
+    cluster_view_set(&v, NULL);
 }
 
 int main(void)

@@ -45,12 +45,12 @@ static struct cluster_view view_in(const char *line)
             (struct member_view){.id = id,
                                  .is_voter = id != number(line, "learner=", 0) &&
                                              id != number(line, "spare=", 0) && !joins,
-                                 .is_to_vote = joins,
+                                 .will_be_promoted = joins,
                                  .is_silent = is_dead,
                                  .can_write = !is_dead,
-                                 .match = id == number(line, "lags=", 0) ? 9 : 10,
+                                 .match_index = id == number(line, "lags=", 0) ? 9 : 10,
                                  .added_at = id,
-                                 .lacks = id == number(line, "cut=", 0) ? 1U << 1 : 0};
+                                 .cannot_reach = id == number(line, "cut=", 0) ? 1U << 1 : 0};
         v.voters += v.members[id - 1].is_voter;
     }
     return v;
@@ -59,13 +59,13 @@ static struct cluster_view view_in(const char *line)
 static struct removal_facts facts_in(const char *line)
 {
     return (struct removal_facts){.now = now = number(line, "at=", now),
-                                  .outcome = has(line, "unheard")   ? REMOVAL_UNHEARD
+                                  .outcome = has(line, "unheard")   ? REMOVAL_TRY_AGAIN
                                              : has(line, "refused") ? REMOVAL_REFUSED
                                              : has(line, "lapsed")  ? REMOVAL_LAPSED
                                                                     : REMOVAL_SUCCEEDED,
                                   .has_leases = !has(line, "level-1"),
                                   .awaits_units = has(line, "standby-of-units"),
-                                  .takes_part = has(line, "holds") || has(line, "units") ||
+                                  .holds_or_awaits_lock = has(line, "holds") || has(line, "units") ||
                                                 has(line, "stuck"),
                                   .holds_units = has(line, "units"),
                                   .is_stuck = has(line, "stuck"),

@@ -15,8 +15,8 @@
 static const char *const act_names[MAINTENANCE_ACTS] = {
     ACT(POLL),          ACT(AWAIT_RAFTD), ACT(AWAIT_PERMIT),  ACT(AWAIT_QUORUM), ACT(AWAIT_UNDRAIN),
     ACT(AWAIT_STANDBY), ACT(AWAIT_JOB),   ACT(AWAIT_HOST),    ACT(AWAIT_MOVES),  ACT(AWAIT_QUEUES),
-    ACT(AWAIT_CLIENTS), ACT(TAKE),        ACT(DRAIN),         ACT(HAND_OVER),    ACT(CONFIRM),
-    ACT(RUN),           ACT(REBOOT),      ACT(CHECK),         ACT(UNDRAIN),      ACT(RETURN),
+    ACT(AWAIT_CLIENTS), ACT(TAKE_PERMIT),        ACT(DRAIN),         ACT(HAND_OVER),    ACT(CONFIRM),
+    ACT(RUN),           ACT(REBOOT),      ACT(CHECK),         ACT(UNDRAIN),      ACT(RETURN_PERMIT),
     ACT(BACK_OFF),      ACT(REFUSE),      ACT(GIVE_UP),       ACT(ABANDON),      ACT(FAIL_LOST),
     ACT(FAIL_COMMAND),  ACT(LEAVE_OPEN),  ACT(LEAVE_TO_BOOT), ACT(FINISH),       ACT(RECLAIM),
     ACT(AWAIT_EXEC),    ACT(TAKE_LEAD)};
@@ -78,9 +78,9 @@ static void begin(const char *line)
                                    .has_check = has(line, "check"),
                                    .is_resumed = has(line, "again"),
                                    .was_drained = record.was_drained,
-                                   .stays = record.stays,
+                                   .survives_boot = record.survives_boot,
                                    .is_untouched = record.is_untouched,
-                                   .is_by_hand = record.is_by_hand};
+                                   .is_manual = record.is_manual};
 }
 
 static void run_line(const char *line, const char *text, struct buf *right)
