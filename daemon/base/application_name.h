@@ -13,7 +13,7 @@ enum {
 };
 
 #define APPLICATION_NAME_RULE "a name has 1 to 255 ASCII letters, digits and signs of :_.-@\\"
-#define APPLICATION_TOO_MANY_NAMES                                                                        \
+#define APPLICATION_TOO_MANY_NAMES                                                                 \
     "this member has too many names of applications: it takes 12, and 4 more of privileged users " \
     "or of [cluster] applications. Stop one, or give workers the same name"
 

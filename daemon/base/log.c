@@ -296,7 +296,7 @@ void log_write(enum log_level level, const char *module, const char *message, ..
     va_end(args);
     (void)pthread_mutex_lock(&sink.mutex);
     if (sink.dropped && report_dropped("lines are missing here: stderr did not accept them",
-                                     LOG_U64("dropped", sink.dropped), LOG_END)) {
+                                       LOG_U64("dropped", sink.dropped), LOG_END)) {
         sink.dropped = 0;
     }
     if (sink.dropped || !put_line(&line)) {

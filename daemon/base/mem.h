@@ -26,11 +26,12 @@ size_t mem_capacity(void *p); /* at least the size that was asked for; 0 for NUL
  * again. */
 size_t mem_unused(void);
 void mem_record_freed(size_t bytes); /* counts what a library has freed */
-/* Gives the free pages within glibc's heaps to the system. Meanwhile, other threads may have to wait
- * in an allocation. With another libc, it only resets the count. */
+/* Gives the free pages within glibc's heaps to the system. Meanwhile, other threads may have to
+ * wait in an allocation. With another libc, it only resets the count. */
 void mem_give_back(void);
 
-/* Keeps up to 1,024 freed blocks of one size, for code that needs one for each request. One thread. */
+/* Keeps up to 1,024 freed blocks of one size, for code that needs one for each request. One
+ * thread. */
 struct mem_cache { /* all zeros: empty */
     void *first;
     uint32_t count;

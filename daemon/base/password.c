@@ -56,7 +56,8 @@ static bool is_lookalike(const char *user, struct password_span s, const char *e
 static struct password_span find_in_address(const char *user, const char *end, bool is_url)
 {
     const char *colon = find_any(user, end, ":/?#[");
-    const struct password_span s = {colon + (colon < end), memrchr(user, '@', (size_t)(end - user))};
+    const struct password_span s = {colon + (colon < end),
+                                    memrchr(user, '@', (size_t)(end - user))};
 
     if (!s.end || s.end <= s.start || *colon != ':') {
         return (struct password_span){0};

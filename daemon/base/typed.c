@@ -226,7 +226,7 @@ static void put_quoted(const char *value, size_t size, struct buf *out)
 }
 
 static void warn_of_ambiguity(const char *text, unsigned how, const struct typed_value *r,
-                          struct buf *warning)
+                              struct buf *warning)
 {
     const bool has_quote = r->value == text && quotes_at(text);
 
@@ -335,7 +335,8 @@ char *typed_read(char *text, unsigned how, struct buf *warning)
 void typed_write(const char *value, struct buf *out)
 {
     const struct typed_value r = read_text(value, TYPED_TEXT);
-    const bool reads_as_itself = !typed_blank_size(value) && r.value == value && r.size == strlen(value);
+    const bool reads_as_itself =
+        !typed_blank_size(value) && r.value == value && r.size == strlen(value);
     const bool has_lookalike = typed_check(value, TYPED_TEXT) || text_find_invisible(value, r.size);
 
     if (reads_as_itself && !(has_lookalike && quotes_for(value))) {

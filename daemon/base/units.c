@@ -20,15 +20,15 @@ struct unit_factor {
 };
 
 static const struct unit_factor duration_units[] = {{"ms msec msecs millisecond milliseconds", 1},
-                                             {"s sec secs second seconds", 1000},
-                                             {"m min mins minute minutes", 60000},
-                                             {"h hr hrs hour hours", 3600000},
-                                             {"d day days", 86400000},
-                                             {"w week weeks", 604800000},
-                                             {NULL, 0}};
-static const struct unit_factor size_units[] = {{" B byte bytes", 1},        {"K KB KiB Ki", 1ULL << 10},
-                                         {"M MB MiB Mi", 1ULL << 20}, {"G GB GiB Gi", 1ULL << 30},
-                                         {"T TB TiB Ti", 1ULL << 40}, {NULL, 0}};
+                                                    {"s sec secs second seconds", 1000},
+                                                    {"m min mins minute minutes", 60000},
+                                                    {"h hr hrs hour hours", 3600000},
+                                                    {"d day days", 86400000},
+                                                    {"w week weeks", 604800000},
+                                                    {NULL, 0}};
+static const struct unit_factor size_units[] = {
+    {" B byte bytes", 1},        {"K KB KiB Ki", 1ULL << 10}, {"M MB MiB Mi", 1ULL << 20},
+    {"G GB GiB Gi", 1ULL << 30}, {"T TB TiB Ti", 1ULL << 40}, {NULL, 0}};
 
 static int parse_digits(const char *text, uint64_t *value, const char **rest)
 {
@@ -47,7 +47,8 @@ static int parse_digits(const char *text, uint64_t *value, const char **rest)
     return 0;
 }
 
-static const struct unit_factor *find_unit(const struct unit_factor *units, const char *name, size_t size)
+static const struct unit_factor *find_unit(const struct unit_factor *units, const char *name,
+                                           size_t size)
 {
     for (const struct unit_factor *u = units; u->names && size; u++) {
         const char *known = u->names;
@@ -87,7 +88,8 @@ static int parse_decimal(const char **text, uint64_t *whole, uint64_t *part, uin
 }
 
 /* Adds a part such as "1.5 h" to *sum, and moves *text behind it. Returns the unit, or NULL. */
-static const struct unit_factor *add_part(const char **text, const struct unit_factor *units, uint64_t *sum)
+static const struct unit_factor *add_part(const char **text, const struct unit_factor *units,
+                                          uint64_t *sum)
 {
     uint64_t whole, part, scale, value;
 
@@ -232,7 +234,8 @@ bool units_is_wildcard(const struct host_port *address)
 }
 
 /* Formats a value with the largest unit that divides it. */
-static void text_with_unit(uint64_t value, const struct unit_factor *units, char *text, size_t text_size)
+static void text_with_unit(uint64_t value, const struct unit_factor *units, char *text,
+                           size_t text_size)
 {
     const struct unit_factor *best = units;
 

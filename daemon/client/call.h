@@ -49,18 +49,18 @@ void command_name_request(const struct command *command, struct admin_request *r
 
 /* Handles the final reply to a request. Returns 0 and appends its JSON text to `out`, which may be
  * NULL, or returns a negative code with `e` filled in. */
-int command_handle_reply(struct ctl *ctl, const struct command *command, const struct admin_reply *reply,
-                  struct buf *out, struct ctl_error *e);
+int command_handle_reply(struct ctl *ctl, const struct command *command,
+                         const struct admin_reply *reply, struct buf *out, struct ctl_error *e);
 
 /* Fills `e` from a reply that has an error code, and returns that code. */
 int command_fail_refused(const struct command *command, const struct admin_reply *reply,
-                    struct ctl_error *e);
+                         struct ctl_error *e);
 
 /* Handles a request that was sent completely but got no answer; `code` and `e` say why. If the
  * command changes something, `e` becomes -RD_EUNKNOWN_OUTCOME. Closes the client if raftd is gone.
  * Returns the code of `e`. */
 int command_fail_unanswered(struct ctl *ctl, const struct command *command, int code,
-                       struct ctl_error *e);
+                            struct ctl_error *e);
 
 /* Fails if this status comes from a raftd that is older than RELEASE_PREVIOUS, or that is connected
  * to such a member. Their answers lack fields on which raftctl's decisions depend. */
@@ -73,6 +73,7 @@ int command_fail_unreadable(const struct ctl *ctl, struct ctl_error *e);
 enum progress_style command_progress_style(const struct ctl *ctl, const struct command *command);
 
 /* Prints a note if raftd has raised the TTL that the user asked for. */
-void lease_advise_of_raised_ttl(const struct ctl *ctl, const struct invocation *inv, const json_t *answer);
+void lease_advise_of_raised_ttl(const struct ctl *ctl, const struct invocation *inv,
+                                const json_t *answer);
 
 #endif

@@ -58,11 +58,12 @@ struct command {
     enum option_id options[OPT_COUNT]; /* those besides the global ones, up to OPT_END */
     enum option_id required[3];        /* those that must be given, up to OPT_END */
     enum command_needs needs;
-    const char *unprivileged_alternative; /* what a user without that permission can try; NULL: nothing */
+    const char
+        *unprivileged_alternative; /* what a user without that permission can try; NULL: nothing */
     /* For a command that changes something: the advice to print if no answer came, so that the
      * outcome is unknown. NULL for a read-only command. */
     const char *advice_if_unanswered;
-    bool is_audited;    /* each use leaves an audit record, with the user, on all members */
+    bool is_audited;  /* each use leaves an audit record, with the user, on all members */
     bool progress;    /* replies before the last one report progress */
     bool awaits_stop; /* a signal is its normal end: SIGHUP, SIGINT and SIGTERM stay blocked */
     bool no_batch;    /* not allowed as a line of `batch`, like all commands with `run` */

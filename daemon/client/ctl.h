@@ -29,10 +29,10 @@ struct ctl {
     uint64_t ends_at;
     bool json;
     bool quiet;                     /* no notes on stderr, only results and errors */
-    bool stdout_is_data;                   /* stdout is for a backup, so JSON goes to stderr */
+    bool stdout_is_data;            /* stdout is for a backup, so JSON goes to stderr */
     bool batch;                     /* stdin holds commands, so no command may read it */
     bool allows_old_raftd;          /* skips command_check_release() */
-    uint64_t last_warning_hash;                /* a hash of the last warning of raftd that was printed */
+    uint64_t last_warning_hash;     /* a hash of the last warning of raftd that was printed */
     struct client *client;          /* owned; NULL: not connected */
     const struct command *commands; /* borrowed: the table of all commands */
 };

@@ -7,7 +7,13 @@
 
 enum { LISTED_HOSTS_MAX = 8 }; /* raftd names at most this many hosts in each list of a lock */
 
-enum listed_fault { LISTED_UNFIT, LISTED_UNCONFIRMED, LISTED_UNAVAILABLE, LISTED_OUT, LISTED_DRAINED };
+enum listed_fault {
+    LISTED_UNFIT,
+    LISTED_UNCONFIRMED,
+    LISTED_UNAVAILABLE,
+    LISTED_OUT,
+    LISTED_DRAINED
+};
 
 /* a host that is not ready for the lock; from LISTED_OUT on, it is outside the queue */
 struct listed_host {
@@ -26,9 +32,10 @@ struct listed_lock {
     bool is_service, has_units, is_paused, is_stopping, is_starting, is_stuck;
     bool is_failing;     /* the holder's check fails, and it stays as the last resort */
     bool follows_leader; /* the lock candidate on each new leader asks for the lock */
-    bool has_differing_settings;  /* a host in the queue has other addresses or units than the holder */
-    const json_t *units; /* the names of the systemd units; may be NULL */
-    uint64_t age_ms;     /* of the holder. UINT64_MAX: not known */
+    bool
+        has_differing_settings; /* a host in the queue has other addresses or units than the holder */
+    const json_t *units;        /* the names of the systemd units; may be NULL */
+    uint64_t age_ms;            /* of the holder. UINT64_MAX: not known */
     /* member ids; `last_held_on` had the last holder, if `pause --stop` keeps the lock free */
     uint32_t paused_on, last_held_on;
     uint64_t standbys;
@@ -40,7 +47,7 @@ struct listed_lock {
 
 struct locks_view { /* all zeros if there is no answer; owns everything that its locks point to */
     json_t *answer;
-    json_t *index_by_label;            /* maps a label to its index in `locks` */
+    json_t *index_by_label;    /* maps a label to its index in `locks` */
     struct listed_lock *locks; /* the free ones come first */
     uint32_t count, capacity;
 };

@@ -26,7 +26,7 @@ static const char *const revision_choices[] = {"short", NULL};
 #define DAY_MS CTL_TIMEOUT_MAX_MS
 
 /* Replaces any error message that would repeat an invitation, which is a secret. */
-#define INVITATION_REFUSAL                                                                               \
+#define INVITATION_REFUSAL                                                                         \
     "an invitation is a secret, and other users can see a command line. Run raftctl join "         \
     "without it, and paste it there, or use a pipe"
 
@@ -125,9 +125,9 @@ const struct option ctl_options[OPT_COUNT] = {
                      "the address that other members connect to (default: as configured, or as "
                      "in the backup)"},
     [OPT_VIP] = {"address", 0, OPTION_TEXT, "IP[/BITS][%IF]", 0, 0, NULL,
-                      "a virtual IP, which this host has only while it holds the lock; "
-                      "can be repeated. 'dev IF' and 'label LABEL' may follow it",
-                      KEY_FIXED},
+                 "a virtual IP, which this host has only while it holds the lock; "
+                 "can be repeated. 'dev IF' and 'label LABEL' may follow it",
+                 KEY_FIXED},
     [OPT_INTERFACE] = {"interface", 0, OPTION_TEXT, "NAME", 0, 0, NULL,
                        "the interface for --address (default: the one that has its subnet)",
                        KEY_FIXED},
@@ -317,7 +317,8 @@ static const struct {
 const char *options_help(const struct command *command, enum option_id id)
 {
     for (size_t i = 0; i < sizeof help_overrides / sizeof help_overrides[0]; i++) {
-        if (help_overrides[i].option == id && strcmp(help_overrides[i].command, command->name) == 0) {
+        if (help_overrides[i].option == id &&
+            strcmp(help_overrides[i].command, command->name) == 0) {
             return help_overrides[i].help;
         }
     }
@@ -333,7 +334,7 @@ struct parser {
     bool unknown;   /* the command is unknown, so the words after it are ignored */
     struct invocation *inv;
     struct ctl_error *error; /* its code is 0 until the first mistake */
-    bool is_from_file;             /* the value comes from a lock's file */
+    bool is_from_file;       /* the value comes from a lock's file */
 };
 
 static bool option_applies(const struct command *command, enum option_id id)
@@ -343,7 +344,7 @@ static bool option_applies(const struct command *command, enum option_id id)
 
 /* Records a usage error, unless there is one already, because later mistakes are often caused by
  * the first. */
-#define USAGE_ERROR(p, ...)                                                                            \
+#define USAGE_ERROR(p, ...)                                                                        \
     do {                                                                                           \
         if ((p)->error->code == 0) {                                                               \
             (void)ctl_fail((p)->error, -RD_EUSAGE, __VA_ARGS__);                                   \
@@ -357,7 +358,7 @@ static const char *dashes(const struct parser *p)
 }
 
 static void parse_choice(struct parser *p, const struct option *o, const char *text,
-                        uint64_t *number)
+                         uint64_t *number)
 {
     char list[128] = "";
 
@@ -386,7 +387,7 @@ bool options_may_mean_months(const char *duration)
 }
 
 static void parse_duration(struct parser *p, const struct option *o, const char *text,
-                          uint64_t *number)
+                           uint64_t *number)
 {
     const bool is_long = o->low >= 1000;
     const bool is_history = o == &ctl_options[OPT_SINCE];
@@ -396,23 +397,24 @@ static void parse_duration(struct parser *p, const struct option *o, const char 
     uint64_t v = 0;
 
     if (is_history && options_may_mean_months(text)) {
-        USAGE_ERROR(p, "the unit M of --since could mean minutes, or months as for systemd: write m, "
-                   "or days as in 30d");
+        USAGE_ERROR(p,
+                    "the unit M of --since could mean minutes, or months as for systemd: write m, "
+                    "or days as in 30d");
         return;
     }
     if (units_parse_duration(text, &v) || v < o->low || v > o->high) {
         USAGE_ERROR(p,
-                "%s%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
-                "h with its unit, as in %s",
-                dashes(p), o->name, text, is_long ? o->low / 1000 : o->low, is_long ? "s" : "ms",
-                o->high / 3600000, examples);
+                    "%s%s: '%s' is not a duration of %" PRIu64 "%s to %" PRIu64
+                    "h with its unit, as in %s",
+                    dashes(p), o->name, text, is_long ? o->low / 1000 : o->low,
+                    is_long ? "s" : "ms", o->high / 3600000, examples);
         return;
     }
     *number = v;
 }
 
 static void parse_number(struct parser *p, const struct option *o, const char *text,
-                        uint64_t *number)
+                         uint64_t *number)
 {
     uint64_t v = 0;
     int code = o->kind == OPTION_SIZE ? units_parse_size(text, &v)
@@ -420,11 +422,13 @@ static void parse_number(struct parser *p, const struct option *o, const char *t
 
     if (code) {
         USAGE_ERROR(p, "%s%s: '%s' is not a %s", dashes(p), o->name, text,
-                o->kind == OPTION_SIZE ? "size, as in 128 or 4K" : "number");
+                    o->kind == OPTION_SIZE ? "size, as in 128 or 4K" : "number");
     } else if (v < o->low) {
-        USAGE_ERROR(p, "%s%s: '%s' is below the minimum, %" PRIu64, dashes(p), o->name, text, o->low);
+        USAGE_ERROR(p, "%s%s: '%s' is below the minimum, %" PRIu64, dashes(p), o->name, text,
+                    o->low);
     } else if (v > o->high) {
-        USAGE_ERROR(p, "%s%s: '%s' is above the limit, %" PRIu64, dashes(p), o->name, text, o->high);
+        USAGE_ERROR(p, "%s%s: '%s' is above the limit, %" PRIu64, dashes(p), o->name, text,
+                    o->high);
     } else {
         *number = v;
     }
@@ -496,7 +500,7 @@ static void add_value(struct parser *p, enum option_id id, struct option_values 
 
     if ((int)values->count == most) {
         USAGE_ERROR(p, "%s%s: '%s' is one too many; a lock can have at most %d", dashes(p),
-                ctl_options[id].name, p->inv->text[id], most);
+                    ctl_options[id].name, p->inv->text[id], most);
     } else {
         values->line[values->count] = p->line;
         values->text[values->count++] = p->inv->text[id];
@@ -543,7 +547,7 @@ static void parse_value(struct parser *p, enum option_id id, const char *given)
             USAGE_ERROR(p, "--value " PASSWORD_REFUSAL);
         } else if (id == OPT_LABEL && strlen(text) >= INSTANCE_LABEL_SIZE) {
             USAGE_ERROR(p, "--label has %zu bytes, and the limit is %d. Shorten it", strlen(text),
-                    INSTANCE_LABEL_SIZE - 1);
+                        INSTANCE_LABEL_SIZE - 1);
         }
         break;
     case OPTION_NUMBER:
@@ -564,10 +568,11 @@ static void parse_value(struct parser *p, enum option_id id, const char *given)
 }
 
 int options_set_value(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
-                 struct ctl_error *e)
+                      struct ctl_error *e)
 {
     e->code = 0;
-    parse_value(&(struct parser){.inv = inv, .line = line, .error = e, .is_from_file = true}, id, text);
+    parse_value(&(struct parser){.inv = inv, .line = line, .error = e, .is_from_file = true}, id,
+                text);
     return e->code;
 }
 
@@ -594,19 +599,21 @@ static void unknown_option(struct parser *p, const char *word)
         strcmp(word, "--lock") == 0 || strncmp(word, "--lock=", strlen("--lock=")) == 0;
 
     if (c && is_lock && c->names_lock) {
-        USAGE_ERROR(p,
-                "this command does not take the option '%s': give the name without --lock, as in "
-                "raftctl %s NAME",
-                word, c->name);
+        USAGE_ERROR(
+            p,
+            "this command does not take the option '%s': give the name without --lock, as in "
+            "raftctl %s NAME",
+            word, c->name);
     } else if (c) {
-        USAGE_ERROR(p,
-                "this command does not take the option '%s' (write -- before a value that begins "
-                "with -)",
-                word);
+        USAGE_ERROR(
+            p,
+            "this command does not take the option '%s' (write -- before a value that begins "
+            "with -)",
+            word);
     } else {
-        USAGE_ERROR(p,
-                "unknown option '%s' before the command (a command's own options stand after it)",
-                word);
+        USAGE_ERROR(
+            p, "unknown option '%s' before the command (a command's own options stand after it)",
+            word);
     }
 }
 
@@ -685,9 +692,10 @@ static void unexpected_argument(struct parser *p, const char *word)
         USAGE_ERROR(p, "unexpected argument '%s' (quote a value that has spaces)", word);
     } else if (option_applies(inv->command, OPT_LOCK) && !inv->set[OPT_LOCK]) {
         USAGE_ERROR(p, "unexpected argument '%s' (for a lock: --lock %s%s)", word,
-                shell_word(word).text, is_watch ? "; for keys: watch-key" : "");
+                    shell_word(word).text, is_watch ? "; for keys: watch-key" : "");
     } else {
-        USAGE_ERROR(p, "unexpected argument '%s'%s", word, is_watch ? " (for keys: watch-key)" : "");
+        USAGE_ERROR(p, "unexpected argument '%s'%s", word,
+                    is_watch ? " (for keys: watch-key)" : "");
     }
 }
 
@@ -723,10 +731,10 @@ static void check_complete(struct parser *p)
         USAGE_ERROR(p, "a command is missing");
         return;
     }
-    const bool needs_one_less = inv->set[OPT_VIP] || inv->set[OPT_ATTACH] ||
-                                inv->set[OPT_UNIT] || inv->set[OPT_LOCK_FILE] ||
-                                inv->set[OPT_CLEAN_UP] || inv->set[OPT_RELOAD] ||
-                                inv->set[OPT_FREE_UNITS] || inv->set[OPT_FORGET];
+    const bool needs_one_less = inv->set[OPT_VIP] || inv->set[OPT_ATTACH] || inv->set[OPT_UNIT] ||
+                                inv->set[OPT_LOCK_FILE] || inv->set[OPT_CLEAN_UP] ||
+                                inv->set[OPT_RELOAD] || inv->set[OPT_FREE_UNITS] ||
+                                inv->set[OPT_FORGET];
     if (inv->args_count + needs_one_less < command_args(inv->command).min) {
         USAGE_ERROR(p, "an argument is missing: %s", inv->command->args);
     }

@@ -183,13 +183,13 @@ int options_parse(const struct command *commands, uint32_t count, char *const *w
 /* Validates an option's value from this line of a lock's file, and stores it in `inv`, which
  * borrows `text`. Returns 0 or -RD_EUSAGE. */
 int options_set_value(struct invocation *inv, enum option_id id, const char *text, uint32_t line,
-                 struct ctl_error *e);
+                      struct ctl_error *e);
 /* Returns the numeric value of an option, or `absent` if the option is not given. */
 uint64_t options_number(const struct invocation *inv, enum option_id id, uint64_t absent);
 /* Returns the list of values of a repeatable option, or NULL if the option cannot be repeated. */
 struct option_values *options_values(struct invocation *inv, enum option_id id);
-/* Returns the option's value with index `number`, in the form that options_set_value() accepts, or NULL
- * if there is no such value. */
+/* Returns the option's value with index `number`, in the form that options_set_value() accepts, or
+ * NULL if there is no such value. */
 const char *options_text(const struct invocation *inv, enum option_id id, uint32_t number);
 /* Returns true if the option has different values in `a` and `b`. Parsed values are compared, so 2s
  * equals 2000ms. */

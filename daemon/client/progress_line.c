@@ -88,8 +88,8 @@ void progress_set_waiting_text(struct progress_line *p, const char *words)
     }
 }
 
-void progress_handle_report(struct progress_line *p, const void *json, size_t json_size, uint64_t now,
-                   struct buf *out)
+void progress_handle_report(struct progress_line *p, const void *json, size_t json_size,
+                            uint64_t now, struct buf *out)
 {
     if (p->style == PROGRESS_SILENT) {
         return;

@@ -52,8 +52,8 @@ void progress_set_waiting_text(struct progress_line *p, const char *words);
 /* Handles a progress report of raftd, {"progress":{...}}, and appends any output that is due to
  * `out`. Anything else is shown as an unknown step. A step that only a newer raftd knows is shown
  * by its name. */
-void progress_handle_report(struct progress_line *p, const void *json, size_t json_size, uint64_t now,
-                   struct buf *out);
+void progress_handle_report(struct progress_line *p, const void *json, size_t json_size,
+                            uint64_t now, struct buf *out);
 
 /* Returns the time at which progress_tick() has to be called next, or UINT64_MAX if there is
  * nothing to show. */

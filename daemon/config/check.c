@@ -26,7 +26,8 @@ static bool is_given(const struct config_loader *l, const char *section, const c
     return l->options[option_index(section, key)].given;
 }
 
-static struct value_place place_of(const struct config_loader *l, const char *section, const char *key)
+static struct value_place place_of(const struct config_loader *l, const char *section,
+                                   const char *key)
 {
     return l->options[option_index(section, key)].place;
 }
@@ -132,7 +133,8 @@ static void fill_name(struct config_loader *l)
     }
     set_computed(l, "node", "name");
     (void)gethostname(host, sizeof host - 1);
-    if (host[0] == 0 || option_set(&option_table[option_index("node", "name")], host, c, &ignored)) {
+    if (host[0] == 0 ||
+        option_set(&option_table[option_index("node", "name")], host, c, &ignored)) {
         (void)snprintf(c->node_name, sizeof c->node_name, "node%" PRIu32, c->node_id);
     }
     buf_done(&ignored);
@@ -407,8 +409,8 @@ static bool is_unix(const char *address)
 
 /* Reports an error if `list` contains `address`, which the option `owner` already uses. Otherwise
  * the error at the start would blame another process. */
-static void check_unused(struct config_loader *l, const char *section, const struct config_list *list,
-                         const char *address, const char *owner)
+static void check_unused(struct config_loader *l, const char *section,
+                         const struct config_list *list, const char *address, const char *owner)
 {
     for (uint32_t i = 0; i < list->count && !is_refused(l, section, "listen"); i++) {
         if (strcmp(list->items[i], address) == 0) {

@@ -70,8 +70,8 @@ void config_put_place(const struct config *c, const char *path, const char *sect
     buf_printf(&override, "%s.%s=", section, key);
     option_print(o, c, 0, &override);
     const struct value_place place = {.line = origin.line,
-                                .text = origin.is_override ? buf_str(&override) : NULL,
-                                .variable = origin.is_variable ? o : NULL};
+                                      .text = origin.is_override ? buf_str(&override) : NULL,
+                                      .variable = origin.is_variable ? o : NULL};
     load_put_place(path, place, out);
     buf_printf(out, "%s.%s: ", section, key);
     buf_done(&override);

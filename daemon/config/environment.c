@@ -47,7 +47,8 @@ static bool is_foreign(const char *name, const char *value)
 
 /* Warns if a variable's value is enclosed in quotes, because `docker run --env-file` keeps quotes
  * that a shell would remove. */
-static void warn_of_quotes(struct config_loader *l, const struct config_option *o, const char *value)
+static void warn_of_quotes(struct config_loader *l, const struct config_option *o,
+                           const char *value)
 {
     const size_t size = strlen(value);
     struct buf why = BUF_INIT;
@@ -60,7 +61,8 @@ static void warn_of_quotes(struct config_loader *l, const struct config_option *
     buf_done(&why);
 }
 
-static void load_variable_value(struct config_loader *l, const struct config_option *o, const char *value)
+static void load_variable_value(struct config_loader *l, const struct config_option *o,
+                                const char *value)
 {
     const struct value_place place = {.variable = o};
 
@@ -81,7 +83,8 @@ static void load_variable_value(struct config_loader *l, const struct config_opt
 }
 
 /* Returns true if `b` has each value that `a` has for this option, in any order. */
-static bool has_all_values(const struct config_option *o, const struct config *a, const struct config *b)
+static bool has_all_values(const struct config_option *o, const struct config *a,
+                           const struct config *b)
 {
     struct buf wanted = BUF_INIT, text = BUF_INIT;
     bool is_found = true;
@@ -103,7 +106,8 @@ static bool has_all_values(const struct config_option *o, const struct config *a
 
 /* Warns that a variable is ignored if the file sets its option to another value. The warning has no
  * values, because they may be secrets. */
-static void warn_if_other(struct config_loader *l, const struct config_option *o, const char *value, int line)
+static void warn_if_other(struct config_loader *l, const struct config_option *o, const char *value,
+                          int line)
 {
     struct config_loader *trial = mem_zalloc(sizeof *trial);
     struct buf errors = BUF_INIT, why = BUF_INIT;
@@ -132,7 +136,8 @@ static bool is_from_raftctl(const struct config_option *o)
     return o == option_find("node", "id") && getenv("RAFTD_CLUSTER_ID");
 }
 
-static void apply_variable(struct config_loader *l, const struct config_option *o, const char *value)
+static void apply_variable(struct config_loader *l, const struct config_option *o,
+                           const char *value)
 {
     const size_t row = (size_t)(o - option_table);
     struct config_origin *origin = &l->config.origins[row];

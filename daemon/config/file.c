@@ -70,8 +70,9 @@ static void enter_section(struct config_reader *r, const char *text)
     if (r->load->keys) {
         r->skip = !option_is_named(r->load->keys->section, r->section);
         if (r->skip) {
-            load_error(r->load, current_place(r), "unknown section [%s]; write [%s], or delete this line",
-                       r->section, r->load->keys->section);
+            load_error(r->load, current_place(r),
+                       "unknown section [%s]; write [%s], or delete this line", r->section,
+                       r->load->keys->section);
         }
     } else if (option_is_section(r->section)) {
         r->skip = false;
@@ -108,7 +109,8 @@ static bool accept_line(struct config_reader *r, const char *text)
         return false;
     }
     if (r->section[0] == 0 && !r->load->keys) {
-        load_error(r->load, current_place(r), "no section yet; write [node] or another section before it");
+        load_error(r->load, current_place(r),
+                   "no section yet; write [node] or another section before it");
         r->skip = true;
         return false;
     }
@@ -153,8 +155,8 @@ static char *read_line(char *text, int text_size, void *arg)
         return NULL;
     }
     if (line.size > LINE_BYTES_MAX) {
-        load_error(r->load, current_place(r), "line of %zu bytes; shorten it to at most %d", line.size,
-                   LINE_BYTES_MAX);
+        load_error(r->load, current_place(r), "line of %zu bytes; shorten it to at most %d",
+                   line.size, LINE_BYTES_MAX);
     } else {
         memcpy(r->text, line.text, line.size);
         r->text[line.size] = 0;
@@ -217,7 +219,8 @@ static void parse(struct config_loader *l, const struct buf *content)
     int rc = ini_parse_stream(read_line, &r, take_pair, &r);
 
     if (rc) { /* every line was checked, so this is a different inih */
-        load_error(l, (struct value_place){.line = rc > 0 ? rc : 0}, "inih cannot parse it (%d)", rc);
+        load_error(l, (struct value_place){.line = rc > 0 ? rc : 0}, "inih cannot parse it (%d)",
+                   rc);
     }
 }
 

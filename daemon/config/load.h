@@ -1,8 +1,8 @@
 /* load.h - the steps of config_load(), for the files of this directory only.
  *
  * config_load() reads the file (file.c), the -o options (load.c) and the variables
- * (environment.c), and then checks the whole (check.c). All steps store values in struct config_loader,
- * and report errors by load_error(). */
+ * (environment.c), and then checks the whole (check.c). All steps store values in struct
+ * config_loader, and report errors by load_error(). */
 #ifndef RAFTD_CONFIG_LOAD_H
 #define RAFTD_CONFIG_LOAD_H
 
@@ -14,8 +14,8 @@
 
 /* Where a value was written. */
 struct value_place {
-    int line;                      /* of the file; 0: the whole file */
-    const char *text;              /* or the argument of -o; borrowed */
+    int line;                             /* of the file; 0: the whole file */
+    const char *text;                     /* or the argument of -o; borrowed */
     const struct config_option *variable; /* or the variable of this option */
 };
 
@@ -35,7 +35,7 @@ struct config_loader {
         struct value_place place;
     } options[OPTIONS];
     struct value_place member_places[CONFIG_FOUNDERS_MAX]; /* for each of config.members */
-    int node_line;                                   /* of "[node]"; 0: it is missing */
+    int node_line;                                         /* of "[node]"; 0: it is missing */
 };
 
 /* Appends the prefix of a message about a value: "file:line: ", "-o section.key=value: " or
@@ -49,7 +49,8 @@ void load_warning(struct config_loader *l, const struct config_option *o, struct
 
 char *load_trim(char *text, const char *blanks); /* removes these at both ends */
 /* Checks and stores one value, as the user wrote it. */
-void load_value(struct config_loader *l, const struct config_option *o, const char *typed, struct value_place place);
+void load_value(struct config_loader *l, const struct config_option *o, const char *typed,
+                struct value_place place);
 /* Checks and stores the argument of one -o, which is "section.key=value". */
 void load_override(struct config_loader *l, const char *typed);
 

@@ -1,6 +1,6 @@
 /* options.h - the table of options. The parser, the defaults, --dump-config, the manuals and the
- * tests read it. A new key needs a new row. If no `enum config_option_kind` fits its values, it also
- * needs a new kind.
+ * tests read it. A new key needs a new row. If no `enum config_option_kind` fits its values, it
+ * also needs a new kind.
  *
  * For the files of this directory only. Threads: any (the table is constant). */
 #ifndef RAFTD_CONFIG_OPTIONS_H
@@ -78,9 +78,10 @@ void option_suggest_among(const char *section, const char *const *names, const c
  * is unchanged. */
 int option_set(const struct config_option *o, const char *value, struct config *c, struct buf *why);
 
-/* option_value_count() returns the number of an option's values (0 only for an empty repeatable option).
- * option_print() appends the `nth` value in the form that option_set() reads. */
+/* option_value_count() returns the number of an option's values (0 only for an empty repeatable
+ * option). option_print() appends the `nth` value in the form that option_set() reads. */
 uint32_t option_value_count(const struct config_option *o, const struct config *c);
-void option_print(const struct config_option *o, const struct config *c, uint32_t nth, struct buf *out);
+void option_print(const struct config_option *o, const struct config *c, uint32_t nth,
+                  struct buf *out);
 
 #endif

@@ -222,7 +222,8 @@ static int parse_cgroup(const char *value, char text[UNITS_ADDRESS_SIZE], struct
     return is_valid ? 0 : -RD_EINVALID;
 }
 
-static int set_list(const struct config_option *o, const char *value, struct config *c, struct buf *why)
+static int set_list(const struct config_option *o, const char *value, struct config *c,
+                    struct buf *why)
 {
     struct config_list *list = field_of(o, c);
     bool is_group = o->kind == OPTION_CGROUP;
@@ -288,7 +289,8 @@ static int add_name(const struct config_option *o, struct application_list *list
 
 /* Parses a list of names, separated by commas or blanks, into the option's field. Returns 0, or
  * -RD_EINVALID with a reason. */
-static int set_names(const struct config_option *o, const char *value, struct config *c, struct buf *why)
+static int set_names(const struct config_option *o, const char *value, struct config *c,
+                     struct buf *why)
 {
     struct application_list list = {.is_set = *value != 0};
 
@@ -312,7 +314,8 @@ static void print_names(const struct application_list *list, struct buf *out)
     }
 }
 
-static int set_text(const struct config_option *o, const char *value, struct config *c, struct buf *why)
+static int set_text(const struct config_option *o, const char *value, struct config *c,
+                    struct buf *why)
 {
     size_t size = strlen(value);
 
@@ -340,7 +343,8 @@ static struct human_text number_text(enum config_option_kind kind, uint64_t valu
     return out;
 }
 
-static int set_number(const struct config_option *o, const char *value, struct config *c, struct buf *why)
+static int set_number(const struct config_option *o, const char *value, struct config *c,
+                      struct buf *why)
 {
     static const char *const expected[] = {
         [OPTION_ID] = "number; write decimal digits",
@@ -482,7 +486,8 @@ uint32_t option_value_count(const struct config_option *o, const struct config *
     return o->flags & OPTION_REPEATABLE ? ((const struct config_list *)field_in(o, c))->count : 1;
 }
 
-void option_print(const struct config_option *o, const struct config *c, uint32_t nth, struct buf *out)
+void option_print(const struct config_option *o, const struct config *c, uint32_t nth,
+                  struct buf *out)
 {
     char address[UNITS_ADDRESS_SIZE];
 

@@ -9,7 +9,8 @@
  *            conn_drain(): its owner forgets it, and the queued frames are still delivered. The
  *            struct stays until conn_env_reap(), which runs outside all callbacks.
  * Handshake: any stranger can begin one, and it costs a signature. Many of them in one pass of the
- *            loop would delay everything else. So only conn_env_step_handshakes() does steps of handshakes,
+ *            loop would delay everything else. So only conn_env_step_handshakes() does steps of
+ * handshakes,
  *            a few in each turn. A connection that waits for its step is neither read nor polled.
  * Limits:    a frame above frame_max ends the connection before memory is allocated for it. The
  *            buffer grows with the bytes that arrived, up to one frame; so does the buffer for
@@ -88,12 +89,12 @@ struct conn {
     size_t record_at;
     uint32_t tls_generation; /* env->era when the connection began */
     bool is_dialled;
-    bool has_begun;              /* the TCP connection exists, or has existed */
-    bool speaks_plain;           /* the handshake has shown that the peer has no TLS */
-    bool is_foreign;             /* the peer is a raftd whose TLS settings do not match ours */
-    struct peer_dial_failure signs;     /* what a failed handshake revealed about the peer */
-    char peer[SOCKET_TEXT_SIZE]; /* ip:port */
-    char host[SOCKET_HOST_SIZE]; /* ip */
+    bool has_begun;                 /* the TCP connection exists, or has existed */
+    bool speaks_plain;              /* the handshake has shown that the peer has no TLS */
+    bool is_foreign;                /* the peer is a raftd whose TLS settings do not match ours */
+    struct peer_dial_failure signs; /* what a failed handshake revealed about the peer */
+    char peer[SOCKET_TEXT_SIZE];    /* ip:port */
+    char host[SOCKET_HOST_SIZE];    /* ip */
 };
 
 TAILQ_HEAD(conn_list, conn);
@@ -107,8 +108,8 @@ struct conn_env {
     uint32_t frame_ms, tls_frame_ms; /* CONN_..._MS; less in tests */
     /* For new connections; NULL: no TLS. The owner of the env holds the reference. */
     struct tls_context *tls;
-    bool allows_plain; /* accepted connections may use plain frames instead */
-    uint32_t tls_generation;   /* counts the changes of `tls` and `allows_plain` */
+    bool allows_plain;       /* accepted connections may use plain frames instead */
+    uint32_t tls_generation; /* counts the changes of `tls` and `allows_plain` */
 };
 
 void conn_env_init(struct conn_env *env, struct event_base *base, struct net_stats *stats);

@@ -29,7 +29,7 @@ struct dial_ops {
 
 struct dial_options {
     struct tls_context *tls; /* borrowed until the dial ends; NULL: no TLS */
-    bool allows_plain;          /* an address without TLS is dialled again without it */
+    bool allows_plain;       /* an address without TLS is dialled again without it */
     uint32_t user_timeout_ms;
     uint32_t answer_ms; /* for the peer's first message */
     /* Redials a lost link: if the last winner refuses, the dial ends, because the process there has
@@ -57,11 +57,11 @@ struct dial {
     bool is_recalled;   /* the name did not resolve, so the only address is the last winner */
     sa_family_t family; /* of the address that was dialled last */
     struct dial_address *handed_over; /* the address whose connection was handed to the owner */
-    bool is_hurried;            /* that connection has a short deadline, because others wait */
-    union ip_address winner;    /* the last accepted address, or all zeros. It is dialled first */
-    int code;                   /* of the first failure; 0: no address has failed */
-    struct peer_dial_failure signs;    /* what the failures at all addresses revealed */
-    bool has_met_stranger;      /* another node is at the recalled address */
+    bool is_hurried;         /* that connection has a short deadline, because others wait */
+    union ip_address winner; /* the last accepted address, or all zeros. It is dialled first */
+    int code;                /* of the first failure; 0: no address has failed */
+    struct peer_dial_failure signs; /* what the failures at all addresses revealed */
+    bool has_met_stranger;          /* another node is at the recalled address */
     char why[DIAL_WHY_SIZE];
     char silent[SOCKET_TEXT_SIZE]; /* an address that a later one has overtaken, or "" */
 };

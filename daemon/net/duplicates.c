@@ -28,7 +28,7 @@ static bool duplicate_differs(const struct peer_hello *a, const struct peer_hell
 }
 
 static int refuse_running_copy(const struct link *l, const struct conn *dialler,
-                                struct peer_refusal *refusal)
+                               struct peer_refusal *refusal)
 {
     (void)snprintf(refusal->why, sizeof refusal->why,
                    "node %" PRIu32 " runs twice from copies of one data directory: once at %s, and "
@@ -64,7 +64,7 @@ static int refuse_known_copy(const struct link *l, struct peer_refusal *refusal)
 }
 
 int duplicate_ask_node(const struct link *l, const struct peer_hello *hello, bool is_reached,
-                  struct peer_refusal *refusal)
+                       struct peer_refusal *refusal)
 {
     const struct net_ops *ops = &l->net->ops;
 
@@ -80,8 +80,7 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
     }
     const bool known = hello->process != 0 && hello->process == l->copy;
     if (l->state != LINK_UP) {
-        return known ? refuse_known_copy(l, refusal)
-                     : duplicate_ask_node(l, hello, false, refusal);
+        return known ? refuse_known_copy(l, refusal) : duplicate_ask_node(l, hello, false, refusal);
     }
     if (!uuid_equal(&l->hello->store, &hello->store)) {
         return refuse_other_store(l, refusal);

@@ -70,7 +70,8 @@ bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation)
 
 /* ---- The peer's hello ---- */
 
-enum hello_novelty net_track_hello(struct net *n, struct hello_tracker *s, const struct peer_hello *hello)
+enum hello_novelty net_track_hello(struct net *n, struct hello_tracker *s,
+                                   const struct peer_hello *hello)
 {
     mono_ms now = mono_now_ms();
     uint64_t was = s->hash;
@@ -91,7 +92,8 @@ bool net_is_own_hello(const struct net *n, const struct peer_hello *hello)
     return hello->id == n->id && hello->process != 0 && hello->process == n->process;
 }
 
-int net_check_hello(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal)
+int net_check_hello(const struct net *n, const struct peer_hello *hello,
+                    struct peer_refusal *refusal)
 {
     *refusal = (struct peer_refusal){.code = 0};
     refusal->code = n->ops.check(n->ops.arg, hello, refusal);

@@ -338,7 +338,8 @@ static void inbound_message(void *arg, struct peer_msg *msg)
     } else if (msg->type == PEER_REFUSAL) {
         net_log_peer(in->net, "hello refused by the peer", in->id, in->conn, msg->refusal->code,
                      msg->refusal->why);
-        if (in->is_accepted || (in->id && in->net->empty)) { /* a refusal by a stranger means nothing */
+        if (in->is_accepted ||
+            (in->id && in->net->empty)) { /* a refusal by a stranger means nothing */
             in->net->ops.refused(in->net->ops.arg, in->id, msg->refusal);
         }
         inbound_close(in);

@@ -72,7 +72,7 @@ struct trial_spec { /* what a trial connection tests */
     bool allows_plain;
 };
 
-struct rejection {                 /* a refusal during a link's attempt to connect */
+struct rejection {               /* a refusal during a link's attempt to connect */
     struct peer_refusal refusal; /* code 0: there was none */
     bool is_by_peer;
 };
@@ -102,18 +102,18 @@ struct link {
     struct resolver_request *request;
     struct resolver_answer answer; /* to the last request that has ended */
     struct dial dial;              /* CONNECTING, HELLO */
-    struct rejection rejection;        /* counts only if no other address of the name succeeds */
+    struct rejection rejection;    /* counts only if no other address of the name succeeds */
     uint64_t poked; /* the peer's last incarnation whose hello has restarted an attempt */
     bool is_urgent; /* the next dial is repeated once if NET_REDIAL_MS pass without an answer */
     uint32_t backoff_ms; /* the next wait, before jitter */
     uint32_t tries;      /* attempts since the link was up */
     struct hello_tracker peer_hellos;
     struct peer_hello *hello; /* the peer's last hello on this connection; NULL: none yet */
-    uint64_t sent_hash;            /* hash of our last hello on this connection */
+    uint64_t sent_hash;       /* hash of our last hello on this connection */
     uint64_t dialled;         /* net->order when this connection began */
     uint64_t copy;      /* the process that runs from a copy of the peer's directory; 0: none */
     mono_ms renewed;    /* when link_renew() began, until the link is up; 0: not renewed */
-    bool logged_down;     /* the last line in the log says that there is no link */
+    bool logged_down;   /* the last line in the log says that there is no link */
     bool has_failed;    /* an attempt or the link has ever ended */
     bool refused;       /* the last attempt was refused; a changed hello may be accepted */
     bool unreachable;   /* the last attempt failed without a refusal, and no other has begun */
@@ -180,12 +180,12 @@ struct inbound {
     struct net *net;
     struct conn *conn; /* NULL: it has ended */
     raft_id id;        /* 0: no hello yet */
-    bool is_accepted;       /* in net->accepted, not in net->strangers */
+    bool is_accepted;  /* in net->accepted, not in net->strangers */
     enum node_relation relation;
     struct peer_hello *hello; /* the peer's last hello; NULL: none yet */
     struct hello_tracker peer_hellos;
-    uint64_t heard; /* net->order at its first hello */
-    uint64_t sent_hash;  /* hash of our last hello on this connection */
+    uint64_t heard;     /* net->order at its first hello */
+    uint64_t sent_hash; /* hash of our last hello on this connection */
 };
 TAILQ_HEAD(inbound_list, inbound);
 
@@ -211,7 +211,7 @@ int duplicate_check(struct link *l, const struct conn *dialler, const struct pee
  * data directory. `is_reached` says that the sender is the process at the end of this link. Returns
  * 0 or the refusal's code. */
 int duplicate_ask_node(const struct link *l, const struct peer_hello *hello, bool is_reached,
-                  struct peer_refusal *refusal);
+                       struct peer_refusal *refusal);
 /* Compares the hello that a link has just received with that of the inbound connection with the
  * same id, and closes the latter if it belongs to another process. May instead drop the link, to
  * dial it again. */
@@ -228,8 +228,8 @@ struct net {
     bool is_local; /* the listener is reachable only from this host */
     struct listener *listener;
     struct resolver *resolver;
-    struct prng prng; /* for the jitter of retries */
-    uint64_t sequence;   /* counts dials and first hellos, to show which came first */
+    struct prng prng;  /* for the jitter of retries */
+    uint64_t sequence; /* counts dials and first hellos, to show which came first */
     struct log_limit log_limit;
     struct net_hello {
         struct buf frame; /* empty before the first net_set_hello() */
@@ -266,11 +266,13 @@ void net_refresh_hello(struct net *n);
 bool net_put_hello(struct net *n, struct conn *c, enum node_relation relation);
 /* Counts a hello from the peer, and returns whether it is new, a repetition, or over the rate
  * limit. */
-enum hello_novelty net_track_hello(struct net *n, struct hello_tracker *s, const struct peer_hello *hello);
+enum hello_novelty net_track_hello(struct net *n, struct hello_tracker *s,
+                                   const struct peer_hello *hello);
 bool net_is_own_hello(const struct net *n, const struct peer_hello *hello);
 /* Asks net_ops.check() whether a peer's hello is acceptable. Returns 0, or the error code, which is
  * also stored in `refusal`. */
-int net_check_hello(const struct net *n, const struct peer_hello *hello, struct peer_refusal *refusal);
+int net_check_hello(const struct net *n, const struct peer_hello *hello,
+                    struct peer_refusal *refusal);
 /* Checks that the peer's TLS certificate, if any, names node `id`. Returns 0, or an error code with
  * `refusal` filled in. */
 int net_check_certificate(const struct conn *c, raft_id id, struct peer_refusal *refusal);

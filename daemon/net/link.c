@@ -110,7 +110,8 @@ static void link_back_off(struct link *l)
     struct net *n = l->net;
     uint32_t fifth = l->backoff_ms / 5;
 
-    link_set_timer(l, (uint32_t)prng_range(&n->prng, l->backoff_ms - fifth, l->backoff_ms + fifth + 1));
+    link_set_timer(
+        l, (uint32_t)prng_range(&n->prng, l->backoff_ms - fifth, l->backoff_ms + fifth + 1));
     l->backoff_ms =
         l->backoff_ms > n->config.backoff_max_ms / 2 ? n->config.backoff_max_ms : l->backoff_ms * 2;
 }
@@ -433,7 +434,8 @@ static void link_connected(struct link *l)
         link_reached_itself(l);
         return;
     }
-    /* A node gets no hello from us before its certificate has shown that it is the one we dialled. */
+    /* A node gets no hello from us before its certificate has shown that it is the one we
+     * dialled. */
     if (net_check_certificate(l->conn, id, &refusal)) {
         link_refuse(l, &(struct peer_hello){.id = id}, &refusal);
         return;
@@ -522,11 +524,11 @@ static void link_connect(struct link *l)
 {
     const struct conn_env *env = &l->net->conns;
     const struct dial_options options = {.tls = l->trial.kind ? l->trial.tls : env->tls,
-                                       .allows_plain =
-                                           l->trial.kind ? l->trial.allows_plain : env->allows_plain,
-                                       .user_timeout_ms = l->net->config.user_timeout_ms,
-                                       .answer_ms = NET_HELLO_MS,
-                                       .follows_loss = l->is_urgent};
+                                         .allows_plain = l->trial.kind ? l->trial.allows_plain
+                                                                       : env->allows_plain,
+                                         .user_timeout_ms = l->net->config.user_timeout_ms,
+                                         .answer_ms = NET_HELLO_MS,
+                                         .follows_loss = l->is_urgent};
 
     l->rejection.refusal.code = 0;
     l->dialled = ++l->net->sequence;
@@ -576,7 +578,8 @@ static bool link_is_outdated(const struct link *l)
         return dial_lacks_address(&l->dial, list);
     }
     return l->state != LINK_RESOLVING &&
-           (dial_has_extra_address(&l->dial, list) || (link_is_unanswered(l) && dial_lacks_address(&l->dial, list)));
+           (dial_has_extra_address(&l->dial, list) ||
+            (link_is_unanswered(l) && dial_lacks_address(&l->dial, list)));
 }
 
 /* Ends the link or its attempt, and begins another attempt. */
@@ -627,7 +630,9 @@ void link_dial(struct link *l)
     link_begin_attempt(l);
     link_resolve(l);
     if (l->request) { /* NULL: it was answered, and the state has changed */
-        link_set_timer(l, !recall_is_possible(l) ? NET_RESOLVE_MS : l->is_urgent ? 0 : NET_RECALL_MS);
+        link_set_timer(l, !recall_is_possible(l) ? NET_RESOLVE_MS
+                          : l->is_urgent         ? 0
+                                                 : NET_RECALL_MS);
     }
 }
 
@@ -787,8 +792,9 @@ void link_handle_trial(struct link *l, enum peer_trial kind)
     const struct conn_env *env = &l->net->conns;
 
     if (kind == PEER_TRIAL_ASK) {
-        link_start_trial(l, &l->answering,
-                 &(struct trial_spec){PEER_TRIAL_ANSWER, l->id, env->tls, env->allows_plain});
+        link_start_trial(
+            l, &l->answering,
+            &(struct trial_spec){PEER_TRIAL_ANSWER, l->id, env->tls, env->allows_plain});
     } else if (l->asking) {
         l->asking->is_answered = true;
     }

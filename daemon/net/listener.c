@@ -401,7 +401,8 @@ bool listener_would_be_local(const struct host_port *address)
 
 /* Returns true if a socket bound to `own` receives packets sent to `to`. With `any_host`, only the
  * address family has to fit. */
-static bool receives_packets_for(const union ip_address *own, const union ip_address *to, bool any_host)
+static bool receives_packets_for(const union ip_address *own, const union ip_address *to,
+                                 bool any_host)
 {
     const sa_family_t family = own->any.sa_family;
 
@@ -415,14 +416,16 @@ static bool receives_packets_for(const union ip_address *own, const union ip_add
 
 /* Returns true if a connection to `to` can arrive at a socket bound to one of `owns`. A router may
  * forward an address of another host to any address and port of its family. */
-static bool can_reach(const union ip_address *to, const struct address_list *owns, bool is_same_port)
+static bool can_reach(const union ip_address *to, const struct address_list *owns,
+                      bool is_same_port)
 {
     const int fd = listener_socket(to, SOCK_DGRAM, 0);
     bool does = false;
 
     fd_close(fd);
     for (uint32_t i = 0; i < owns->count; i++) {
-        does = does || (receives_packets_for(&owns->items[i], to, fd < 0) && (fd < 0 || is_same_port));
+        does =
+            does || (receives_packets_for(&owns->items[i], to, fd < 0) && (fd < 0 || is_same_port));
     }
     return does;
 }

@@ -1,9 +1,9 @@
 /* listener.h - listening sockets, and the accepting of connections on them.
  *
- * If the process has no descriptor left, the kernel keeps a connection in the backlog and reports it
- * again and again. So the listener pauses for SHORTAGE_REST_MS, or the loop would spin. In a long
- * shortage a descriptor is sometimes free for a moment, and then the shortage begins anew. So that
- * this does not fill the log, the error is logged at most once a minute.
+ * If the process has no descriptor left, the kernel keeps a connection in the backlog and
+ * reports it again and again. So the listener pauses for SHORTAGE_REST_MS, or the loop would spin.
+ * In a long shortage a descriptor is sometimes free for a moment, and then the shortage begins
+ * anew. So that this does not fill the log, the error is logged at most once a minute.
  *
  * Threads:   loop thread only.
  * Ownership: accepted descriptors (non-blocking, close-on-exec) belong to the callback. */
@@ -45,11 +45,11 @@ int listener_bind_udp(const struct host_port *address, const char *option,
 /* Receives an accepted connection. Returns false to accept no more in this pass of the loop. */
 typedef bool listener_cb(void *arg, int fd, const struct sockaddr *from);
 
-struct listener_kind { /* listeners of one kind report a shortage of descriptors together */
-    const char *module;  /* the module name in log lines */
+struct listener_kind {  /* listeners of one kind report a shortage of descriptors together */
+    const char *module; /* the module name in log lines */
     int backlog;
-    mono_ms logged_at;  /* when a shortage was last logged; 0: never */
-    bool is_short; /* logged, and not reported as over yet */
+    mono_ms logged_at; /* when a shortage was last logged; 0: never */
+    bool is_short;     /* logged, and not reported as over yet */
 };
 
 struct listener {

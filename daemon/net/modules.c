@@ -50,7 +50,8 @@ bool modules_can_hash(struct buf *why)
     uint8_t mac[EVP_MAX_MD_SIZE];
 
     ERR_clear_error();
-    return explain_unless_working(HMAC(EVP_sha256(), key, sizeof key, key, sizeof key, mac, NULL), "SHA-256", why);
+    return explain_unless_working(HMAC(EVP_sha256(), key, sizeof key, key, sizeof key, mac, NULL),
+                                  "SHA-256", why);
 }
 
 bool modules_can_tls(struct buf *why)
@@ -65,5 +66,6 @@ bool modules_can_tls(struct buf *why)
                        RAND_bytes(random, sizeof random) == 1;
 
     SSL_CTX_free(ctx);
-    return explain_unless_working(works, "TLS 1.3 with " MODULES_TLS_GROUPS, why) && modules_can_hash(why);
+    return explain_unless_working(works, "TLS 1.3 with " MODULES_TLS_GROUPS, why) &&
+           modules_can_hash(why);
 }

@@ -70,7 +70,8 @@ struct net_ops {
      * link_down is; after several attempts it reports the last one. code: -RD_EUNREACHABLE, or
      * the code of the refusal, ours or the peer's (so -RD_EREMOVED may mean that we told the
      * peer). `why` is one sentence for an operator, with the address; borrowed. */
-    void (*failed)(void *arg, raft_id peer, int code, const char *why, struct peer_dial_failure signs);
+    void (*failed)(void *arg, raft_id peer, int code, const char *why,
+                   struct peer_dial_failure signs);
     /* The last dial to this target has failed, and no connection from it is left: its process has
      * probably ended. Called as link_down is, after the peer's last messages, and again after each
      * further dial. */
@@ -78,8 +79,8 @@ struct net_ops {
     /* The peer does not accept our hello; this holds until its next accepted one. The cluster
      * and the index in the refusal are only claims of the peer, so compare them. Borrowed. */
     void (*refused)(void *arg, raft_id peer, const struct peer_refusal *refusal);
-    /* A member of a cluster has dialled us from this host. `cluster` is NULL if it has sent no hello,
-     * because it trusts no certificate of ours. Nothing of this is proven. May be NULL. */
+    /* A member of a cluster has dialled us from this host. `cluster` is NULL if it has sent no
+     * hello, because it trusts no certificate of ours. Nothing of this is proven. May be NULL. */
     void (*called)(void *arg, const char *host, const struct uuid *cluster);
     /* Returns false to close an accepted connection before it is read. May be NULL. */
     bool (*admits)(void *arg, int fd);
@@ -87,14 +88,15 @@ struct net_ops {
 
 struct net_config {
     struct host_port listen;
-    bool only_dials; /* there is no listener: do not call net_listen_addresses() or net_is_local() */
+    bool
+        only_dials; /* there is no listener: do not call net_listen_addresses() or net_is_local() */
     /* The longest time between two dials. It starts small and doubles until a hello is accepted. */
     uint32_t backoff_max_ms;
     /* TCP_USER_TIMEOUT: a link with unacknowledged bytes for this long is dead. */
     uint32_t user_timeout_ms;
     uint64_t queue_bytes_max;  /* per peer */
     struct tls_context *tls;   /* NULL: no TLS. net_open() takes a reference of its own */
-    bool allows_plain;            /* with tls: use plain frames with peers that have no TLS */
+    bool allows_plain;         /* with tls: use plain frames with peers that have no TLS */
     struct address_book *book; /* where the members were reached last. Borrowed; may be NULL */
 };
 
@@ -173,7 +175,8 @@ struct net_stats { /* only the tests read them */
     uint64_t refused_hellos, bad_frames, dropped;
     uint32_t inbound, outbound;
 };
-void net_listen_addresses(const struct net *n, char *text, size_t size); /* the listening addresses, as text */
+void net_listen_addresses(const struct net *n, char *text,
+                          size_t size); /* the listening addresses, as text */
 /* whether this host still has a listening address */
 enum listener_presence net_presence(const struct net *n);
 bool net_is_dialled(const struct net *n); /* true if a member has a connection to this node */

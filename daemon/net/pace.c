@@ -95,7 +95,7 @@ size_t pace_allowed(struct pace *p, int fd)
         return SIZE_MAX; /* not a TCP socket */
     }
     return pace_update(p, &(struct pace_tcp_info){.now_us = mono_now_us(),
-                                             .acked = info.tcpi_bytes_acked,
-                                             .out = (size_t)out,
-                                             .trip_us = info.tcpi_min_rtt});
+                                                  .acked = info.tcpi_bytes_acked,
+                                                  .out = (size_t)out,
+                                                  .trip_us = info.tcpi_min_rtt});
 }

@@ -25,7 +25,7 @@ enum {
 struct pace {
     size_t window;     /* bytes that may be written and not acknowledged */
     size_t out_max;    /* the most that may be unacknowledged now */
-    bool is_limited;     /* more bytes wait than may be written */
+    bool is_limited;   /* more bytes wait than may be written */
     uint64_t since_us; /* is_limited has been true since then; 0: not measured yet */
     uint64_t acked;    /* bytes acknowledged at since_us */
     uint32_t wait_ms;  /* about the time until more may be written */

@@ -129,7 +129,8 @@ void net_renew(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     review_peers(n);
-    if (waits_for_renewed_link(n) || renew_link(n) || renew_inbound(&n->accepted) || renew_inbound(&n->strangers)) {
+    if (waits_for_renewed_link(n) || renew_link(n) || renew_inbound(&n->accepted) ||
+        renew_inbound(&n->strangers)) {
         (void)event_add(&n->renewal, MONO_TIMEVAL(NET_RENEW_MS));
     } else {
         log_notice("net", "all connections use the certificates in force");

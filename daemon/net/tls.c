@@ -67,10 +67,10 @@ void tls_allow_http2(struct tls *t)
 
 /* The error phrases for one kind of peer: a member or an HTTP client. */
 struct tls_phrases {
-    const char *plain;             /* the bytes are not TLS */
-    const char *alpn;              /* TLS with another protocol inside */
-    const char *unknown_ca; /* the peer does not know the CA of our certificate */
-    const char *bad_certificate;   /* the peer refuses our certificate; its reason follows */
+    const char *plain;           /* the bytes are not TLS */
+    const char *alpn;            /* TLS with another protocol inside */
+    const char *unknown_ca;      /* the peer does not know the CA of our certificate */
+    const char *bad_certificate; /* the peer refuses our certificate; its reason follows */
 };
 
 static const struct tls_phrases member_phrases = {
@@ -84,7 +84,7 @@ static const struct tls_phrases client_phrases = {
     .plain = "speaks no TLS; write https:// there, or set https = no here",
     .alpn = "speaks TLS, but not " TLS_ALPN_WEB,
     .unknown_ca = "refuses our certificate: it does not know the CA; give it tls.ca "
-                         "(curl: --cacert)",
+                  "(curl: --cacert)",
     .bad_certificate =
         "refuses our certificate; is the host name that it asked for in there? It says: ",
 };

@@ -38,8 +38,8 @@ void tunnels_free(struct tunnels *ts);
 /* Sets the context for new tunnels, and ends the open ones whose client it does not accept. */
 void tunnels_set_tls(struct tunnels *ts, struct tls_context *tls);
 
-/* Begins the handshake on `fd`, which is non-blocking. `changed` runs when the handshake is over, and
- * when the tunnel ends by itself. It must not call tunnel_release(). */
+/* Begins the handshake on `fd`, which is non-blocking. `changed` runs when the handshake is over,
+ * and when the tunnel ends by itself. It must not call tunnel_release(). */
 struct tunnel *tunnels_accept(struct tunnels *ts, int fd, void (*changed)(void *arg), void *arg);
 /* Releases a tunnel, which closes once the written bytes are delivered. No event of the server may
  * be pending on the socket. */

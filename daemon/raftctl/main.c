@@ -11,9 +11,9 @@
 #include "base/typed.h"
 #include "client/call.h"
 #include "client/client.h"
+#include "client/command_audit.h"
 #include "client/ctl.h"
 #include "client/error.h"
-#include "client/order.h"
 #include "client/output.h"
 #include "config/config.h"
 #include "net/modules.h"
@@ -38,7 +38,7 @@ static const char *socket_path(const struct invocation *inv)
  * are hidden in the message, because a misplaced argument may contain one, and the message may
  * reach a log. */
 static int report_failure(const struct ctl *ctl, const struct command *command, char **argv,
-                struct ctl_error *e)
+                          struct ctl_error *e)
 {
     const bool is_check = plugin_is_requested(command, argv);
     struct buf usage = BUF_INIT;

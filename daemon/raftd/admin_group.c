@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "base/units.h"
 #include "raftd/internal.h"
-#include "raftd/server/errand.h"
+#include "raftd/server/background_job.h"
 
 #define UNIX_PREFIX "unix:"
 
@@ -36,7 +36,7 @@ struct group_lookup { /* the input and result of the background job */
 struct admin_group {
     struct background_job *job;
     struct group_lookup lookup;
-    mono_ms lookup_at;       /* when the next lookup begins */
+    mono_ms lookup_at;     /* when the next lookup begins */
     mono_ms awaited_until; /* a reload waits for the lookup until then; 0 if none waits */
     bool is_found;         /* if true, `id` is in force */
     gid_t id;

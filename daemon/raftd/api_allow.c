@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "ports/owners/tcp.h"
 #include "raftd/internal.h"
-#include "raftd/server/errand.h"
+#include "raftd/server/background_job.h"
 
 enum {
     CACHE_ROWS = 64,

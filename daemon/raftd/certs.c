@@ -88,9 +88,9 @@ static void advise_of_files(const struct tls_context *x, const struct config *co
         bool (*applies)(const struct tls_context *x, enum tls_file file, struct buf *why);
         enum tls_file file;
     } warnings[] = {{tls_context_ignores_revocations, TLS_CA},
-                  {tls_context_ignores_revocations, TLS_CLIENT_CA},
-                  {tls_context_has_needless_root, TLS_CA},
-                  {tls_context_has_needless_root, TLS_CLIENT_CA}};
+                    {tls_context_ignores_revocations, TLS_CLIENT_CA},
+                    {tls_context_has_needless_root, TLS_CA},
+                    {tls_context_has_needless_root, TLS_CLIENT_CA}};
     struct buf why = BUF_INIT;
 
     buf_put_str(&why, "warning: ");
@@ -118,7 +118,8 @@ void raftd_certs_advise(const struct config *config, const char *path, struct bu
     }
     tls_context_unref(x);
     buf_done(&ignored);
-    if ((config->http_https || config->api_https) && !tls_name_is_valid_host(config->cluster_name)) {
+    if ((config->http_https || config->api_https) &&
+        !tls_name_is_valid_host(config->cluster_name)) {
         buf_printf(
             out,
             "%s: warning: cluster.name is \"%s\": with %s.https, clients written in Go, such as "

@@ -9,7 +9,7 @@
 
 #include "base/err.h"
 #include "raftd/internal.h"
-#include "raftd/server/errand.h"
+#include "raftd/server/background_job.h"
 
 /* A stop waits this long for a reload, which looks up the group and then reads the files. */
 enum { STOP_WAIT_MS = 2 * BACKGROUND_JOB_HANGS_MS };
@@ -25,8 +25,8 @@ struct file_reader {
     struct background_job *job;
     struct raftd_config_read read;
     struct cert_poll *cert_poll; /* if not NULL, the job checks certificates instead of reading */
-    mono_ms hangs_at;       /* when the read counts as hung; 0 if none runs, or it already does */
-    uint32_t views;         /* how many of s->views arrived before the running read */
+    mono_ms hangs_at; /* when the read counts as hung; 0 if none runs, or it already does */
+    uint32_t views;   /* how many of s->views arrived before the running read */
     bool reload_is_next, check_is_next;
     mono_ms stop_at;       /* a stop waits for a reload until then; 0 if it does not wait */
     bool has_delayed_stop; /* further reloads do not delay the stop */
@@ -246,7 +246,8 @@ static void finish_cert_poll(struct server *s, struct file_reader *r)
  * leave no time for the check. */
 static mono_ms cert_poll_due(const struct server *s, const struct file_reader *r)
 {
-    return background_job_is_busy(r->job) || r->reload_is_next ? UINT64_MAX : raftd_cert_poll_due(s);
+    return background_job_is_busy(r->job) || r->reload_is_next ? UINT64_MAX
+                                                               : raftd_cert_poll_due(s);
 }
 
 /* ---- Opening, the turn, and closing ---- */

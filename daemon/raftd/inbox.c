@@ -7,8 +7,8 @@
 #include "raftd/internal.h"
 
 enum {
-    INBOX_MAX = 65536,     /* more peer messages are dropped: Raft sends them again */
-    INBOX_KEEP = 4096,     /* a larger inbox is freed after the burst */
+    INBOX_MAX = 65536,         /* more peer messages are dropped: Raft sends them again */
+    INBOX_KEEP = 4096,         /* a larger inbox is freed after the burst */
     IMPOSSIBLE_LOG_MS = 60000, /* at most one log line of impossible messages in this time */
 };
 

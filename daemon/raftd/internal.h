@@ -2,7 +2,7 @@
  * For the files of this directory only.
  *
  * Threads: the loop thread. But a function that takes no server may run in a background job
- * (server/errand.h), and has to if it touches a file after the start. */
+ * (server/background_job.h), and has to if it touches a file after the start. */
 #ifndef RAFTD_RAFTD_INTERNAL_H
 #define RAFTD_RAFTD_INTERNAL_H
 
@@ -55,7 +55,7 @@ void raftd_own_name_open(struct server *s);
  * changes of the host name. */
 void raftd_own_name_keep(const struct server *s, struct config *fresh);
 
-/* memos.c: the cache files. Use these functions only while the store is open. */
+/* cache_files.c: the cache files. Use these functions only while the store is open. */
 void raftd_cache_files_open(struct server *s);
 void raftd_cache_files_turn(struct server *s);
 /* Returns when the cache files next need a turn, or UINT64_MAX if no write is pending. */

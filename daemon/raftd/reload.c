@@ -11,14 +11,14 @@ struct config_reload {
     const struct config *old, *fresh;
     bool certs_changed; /* the content of the files in [tls] changed */
     bool file_changed[TLS_FILES];
-    bool users_changed; /* the content of [api] users */
-    bool tls_needs_restart;     /* raftd_certs_need_restart() */
+    bool users_changed;     /* the content of [api] users */
+    bool tls_needs_restart; /* raftd_certs_need_restart() */
 };
 
 struct changes { /* the options that differ, as SECTION.KEY */
     const struct config_reload *reload;
-    struct jw *json;  /* may be NULL */
-    bool reloadable;  /* list the reloadable ones, or the others */
+    struct jw *json; /* may be NULL */
+    bool reloadable; /* list the reloadable ones, or the others */
     struct buf text; /* the same list for the log */
 };
 
@@ -177,7 +177,7 @@ void raftd_reload_read(struct raftd_config_read *read)
 /* Decides whether the reload can be applied. Returns 0 with the new certificates in `*certs`, or
  * -RD_ECONFIG with the errors in `answer`. */
 static int validate_reload(struct server *s, struct raftd_config_read *read, struct buf *answer,
-                 struct tls_context **certs)
+                           struct tls_context **certs)
 {
     const bool is_outside = raft_membership(node_raft(s->node))->members_count == 0;
 

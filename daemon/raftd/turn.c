@@ -235,7 +235,7 @@ static int turn(struct server *s)
     raftd_inbox_feed(s);
     calls_begin(&s->calls, s->now);
     admin_take_requests(s->admin); /* requests of clients, an equal share from each connection */
-    raftd_file_turn(s);   /* begins the read that these requests need */
+    raftd_file_turn(s);            /* begins the read that these requests need */
     raftd_allow_turn(s);
     api_take_requests(s->api);
     owners_turn(s->owners);

@@ -270,7 +270,8 @@ int store_committer_open_journal(struct store_committer *r, const struct store_d
     struct store_commit commit = {.identity = r->identity, .position = r->next};
 
     bool has_space = store_writer_reserve_now(&r->writer); /* LMDB gets its space first */
-    int code = store_journal_open(&r->journal, dir, r->is_journal_intact, has_space, &commit.position);
+    int code =
+        store_journal_open(&r->journal, dir, r->is_journal_intact, has_space, &commit.position);
     if (code || r->journal.fd < 0) {
         return code;
     }

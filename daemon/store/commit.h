@@ -34,8 +34,8 @@ struct store_committer {
     /* event_fd is readable while a thread has something to report, or the timer has fired */
     int event_fd, timer_fd;
     struct store_identity identity; /* of log/ */
-    bool is_journal_intact;                  /* the journal file was intact when the store was opened */
-    struct store_log_shape shape;       /* includes the batch in flight */
+    bool is_journal_intact;         /* the journal file was intact when the store was opened */
+    struct store_log_shape shape;   /* includes the batch in flight */
     struct store_position next;     /* the journal position after the gathering tail */
     struct store_backlog gathering, writing;
     bool is_committing;

@@ -36,7 +36,8 @@ static int refuse_incomplete_store(const struct store_files *f, const char *what
 
 /* Reads the version of raftd that last used the store, or "" if the record is unreadable. That is
  * no error, because the version is only shown to people. */
-static void read_last_version(const struct store_env *env, MDB_txn *txn, char out[STORE_VERSION_SIZE])
+static void read_last_version(const struct store_env *env, MDB_txn *txn,
+                              char out[STORE_VERSION_SIZE])
 {
     MDB_val value;
 
@@ -348,7 +349,7 @@ static int open_log(struct store_files *f, const struct store_config *config,
 /* Checks that state/ and log/ belong to the same store, and sets the directory's format to the
  * newer of their two formats. */
 static int check_same_store(struct store_files *f, const struct store_identity *state,
-                         struct store_contents *c)
+                            struct store_contents *c)
 {
     if (!store_record_same_identity(state, &c->identity)) {
         return refuse_incomplete_store(f, "log/ and state/ belong to different stores");
@@ -385,7 +386,8 @@ static int open_state(struct store_files *f, const struct store_config *config,
                       struct store_contents *c)
 {
     if (!store_dir_has_env(&f->dir, STORE_ENV_STATE) && has_raft_data(c)) {
-        return refuse_incomplete_store(f, "log/ has data but state/ is not there: the state was lost");
+        return refuse_incomplete_store(f,
+                                       "log/ has data but state/ is not there: the state was lost");
     }
     return open_part(f, STORE_ENV_STATE, &f->state, config, c, match_state);
 }
@@ -431,7 +433,7 @@ static int renew_log(struct store_files *f, MDB_txn *txn, const struct store_con
  * id. If a crash interrupts this, state/ has no identity, and match_state() completes it at the
  * next start. */
 static int adopt_config_id(struct store_files *f, const struct store_config *config,
-                   struct store_contents *c)
+                           struct store_contents *c)
 {
     raft_id before = c->identity.id;
     int code = in_transaction(f, &f->state, config, c, forget_state);
@@ -516,7 +518,8 @@ static int read_log(struct store_files *f, MDB_txn *txn, const struct store_conf
 
     (void)config;
     if (code == 0 && !found) {
-        code = refuse_incomplete_store(f, "log/ has no identity: the creation of the store was interrupted");
+        code = refuse_incomplete_store(
+            f, "log/ has no identity: the creation of the store was interrupted");
     }
     return code ? code : read_log_records(f, txn, c);
 }
@@ -643,7 +646,8 @@ int store_files_identity(const struct store_dir *dir, struct store_identity *out
     return may_differ ? identity_in(dir, STORE_ENV_STATE, out) : code;
 }
 
-/* Returns true if the store is still as store_offline_make() has left it, which counts as a start. */
+/* Returns true if the store is still as store_offline_make() has left it, which counts as a
+ * start. */
 static bool is_only_prepared(const struct store_contents *c)
 {
     return c->incarnation == 1 && c->base.index != 0 && c->last == c->base.index &&
@@ -661,8 +665,8 @@ struct store_node_info store_files_read_node_info(const struct store_dir *dir, c
         (void)in_transaction(&f, &f.log, NULL, &c, read_log);
     }
     return (struct store_node_info){.id = c.identity.id,
-                                 .is_used = has_raft_data(&c),
-                                 .has_run = has_raft_data(&c) && !is_only_prepared(&c)};
+                                    .is_used = has_raft_data(&c),
+                                    .has_run = has_raft_data(&c) && !is_only_prepared(&c)};
 }
 
 void store_files_close(struct store_files *files)

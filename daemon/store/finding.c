@@ -6,8 +6,8 @@
 
 #include "store/files.h"
 
-void store_finding_add(struct store_finding *f, enum store_file_status status, const char *directory,
-                       const char *name, const char *format, ...)
+void store_finding_add(struct store_finding *f, enum store_file_status status,
+                       const char *directory, const char *name, const char *format, ...)
 {
     va_list args;
 

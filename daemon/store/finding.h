@@ -3,12 +3,12 @@
 #define RAFTD_STORE_FINDING_H
 
 enum store_file_status { /* later values are worse */
-                     STORE_INTACT,
-                     STORE_UNCHECKED,     /* the check itself has failed */
-                     STORE_ROWS_DAMAGED,  /* the rows do not match their digest */
-                     STORE_STATE_DAMAGED, /* a page of state/: LMDB must not write to that file */
-                     STORE_LOG_DAMAGED,
-                     STORE_LOST, /* the next start would not find a file as raftd has written it */
+                         STORE_INTACT,
+                         STORE_UNCHECKED,    /* the check itself has failed */
+                         STORE_ROWS_DAMAGED, /* the rows do not match their digest */
+                         STORE_STATE_DAMAGED, /* a page of state/: LMDB must not write to that file */
+                         STORE_LOG_DAMAGED,
+                         STORE_LOST, /* the next start would not find a file as raftd has written it */
 };
 
 enum { STORE_FINDING_SIZE = 240 };
@@ -20,8 +20,8 @@ struct store_finding {
 
 /* Records a new finding in `f`, unless `f` already has one that is at least as bad. The text begins
  * with the path of the file. */
-void store_finding_add(struct store_finding *f, enum store_file_status status, const char *directory,
-                       const char *name, const char *format, ...)
+void store_finding_add(struct store_finding *f, enum store_file_status status,
+                       const char *directory, const char *name, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
 /* Records in `f` that a file could not be checked, because a system call failed with the errno
  * `error`. */

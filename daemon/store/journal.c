@@ -99,8 +99,8 @@ static int read_file(struct store_journal *j, const struct store_dir *dir, uint8
     return rc;
 }
 
-static int verify_journal(const struct store_journal *j, const uint8_t *bytes, size_t size, bool is_needed,
-                 struct store_replay *r)
+static int verify_journal(const struct store_journal *j, const uint8_t *bytes, size_t size,
+                          bool is_needed, struct store_replay *r)
 {
     bool has_size = size == bytes_of(r->position.pages);
     const struct store_ring ring = {
@@ -179,7 +179,7 @@ static bool lacks_blocks(int fd)
 /* Opens the journal file, and refills it with zeros if it is damaged, has the wrong size or lacks
  * blocks. Returns 0, an errno, or the progress callback's negative code. */
 static int prepare_file(struct store_journal *j, const struct store_dir *dir, bool is_intact,
-                   bool has_space, struct store_position *at)
+                        bool has_space, struct store_position *at)
 {
     uint32_t pages = store_ring_size(store_file_system_bytes(dir->path));
     int rc = 0;

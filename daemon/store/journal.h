@@ -19,7 +19,8 @@ struct store_journal {
 
 bool store_journal_exists(const struct store_dir *dir);
 /* Reads and verifies the whole journal, and changes nothing. If the identity's format says that a
- * replay is needed, `r` gets the batches. Sets `r->is_intact` if the file can be reused as it is. */
+ * replay is needed, `r` gets the batches. Sets `r->is_intact` if the file can be reused as it
+ * is. */
 int store_journal_read(const struct store_dir *dir, const struct store_identity *identity,
                        struct store_replay *r);
 

@@ -17,7 +17,7 @@ struct store_offline {
     struct store_rows rows;
     bool has_rows;
     struct blob *membership; /* the newest */
-    raft_term applied_term;     /* of the last applied entry; 0 if that entry is not in the log */
+    raft_term applied_term;  /* of the last applied entry; 0 if that entry is not in the log */
     uint64_t applied_chain;
     bool is_new_base; /* the log begins after a newer snapshot, not where its record says */
     struct store_found found;
@@ -25,7 +25,8 @@ struct store_offline {
 
 /* ---- The log ---- */
 
-static void record_if_applied(struct store_offline *o, raft_index index, raft_term term, uint64_t chain)
+static void record_if_applied(struct store_offline *o, raft_index index, raft_term term,
+                              uint64_t chain)
 {
     if (index == o->found.applied.at.index) {
         o->applied_term = term;
@@ -77,8 +78,8 @@ int store_offline_entries(struct store_offline *o, store_entry_cb *cb, void *arg
         return store_fault_report("the log cannot be read", files->log.path, rc);
     }
     const struct store_verify_basis trust = {.base = &o->found.base,
-                                      .term_max = o->found.term,
-                                      .tail = store_tail_batch(&files->replay.tail)};
+                                             .term_max = o->found.term,
+                                             .tail = store_tail_batch(&files->replay.tail)};
     int code = store_rlog_verify(&reader, &trust, cb, arg);
     store_reader_close(&reader);
     return code;
@@ -135,11 +136,14 @@ static int match_applied_to_log(struct store_offline *o)
     const struct raft_point *at = &f->applied.at;
 
     if (at->index == 0) {
-        return f->base.index ? report_mismatch(o, "the log begins later, and the state was never written")
-                             : 0;
+        return f->base.index
+                   ? report_mismatch(o, "the log begins later, and the state was never written")
+                   : 0;
     }
     if (o->applied_term == at->term) {
-        return o->applied_chain == at->chain ? 0 : report_mismatch(o, "the entry there has another chain");
+        return o->applied_chain == at->chain
+                   ? 0
+                   : report_mismatch(o, "the entry there has another chain");
     }
     if (!is_snapshot_ahead(f)) {
         return report_mismatch(o, "the log holds no such entry");

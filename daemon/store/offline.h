@@ -70,8 +70,8 @@ struct store_initial_data { /* a new store that begins with data */
     /* Makes the membership, which contains the id of the new store. The caller gets one
      * reference. */
     struct blob *(*membership)(const void *arg, const struct uuid *store);
-    /* Sets the rows of `part` to the next ones, which stay valid until the next call. False: they are
-     * the last. Each part is one transaction, so its size bounds the memory that LMDB needs. */
+    /* Sets the rows of `part` to the next ones, which stay valid until the next call. False: they
+     * are the last. Each part is one transaction, so its size bounds the memory that LMDB needs. */
     bool (*next_rows)(void *arg, struct store_checkpoint *part);
     void *arg;
     uint32_t format; /* as in struct store_checkpoint */

@@ -1,4 +1,5 @@
-/* raftctl restore, reset, init and join: create a whole data directory with its data, or empty one. */
+/* raftctl restore, reset, init and join: create a whole data directory with its data, or empty
+ * one. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

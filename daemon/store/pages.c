@@ -89,15 +89,15 @@ struct page_walk {
     uint64_t file_size;
     uint32_t page_size;
     uint64_t last;
-    uint8_t *seen;                        /* one bit for each page up to the last */
-    uint64_t at;                          /* the page being checked */
-    int error;                            /* errno if a page could not be read */
-    int stop_code;                            /* the code of store_long_work_report() */
-    uint64_t claimed;                     /* count of used and free pages so far */
+    uint8_t *seen;                             /* one bit for each page up to the last */
+    uint64_t at;                               /* the page being checked */
+    int error;                                 /* errno if a page could not be read */
+    int stop_code;                             /* the code of store_long_work_report() */
+    uint64_t claimed;                          /* count of used and free pages so far */
     struct lmdb_database found[DATABASES_MAX]; /* databases in the main one */
     unsigned found_count;
     struct store_partial_check *part; /* NULL: the whole file is checked */
-    uint64_t bytes_read;     /* of the database being walked */
+    uint64_t bytes_read;              /* of the database being walked */
 
     /* The database being walked: */
     const struct lmdb_database *database;
@@ -138,13 +138,13 @@ static uint64_t u64_at(const uint8_t *p)
 static struct lmdb_database database_at(const uint8_t *p)
 {
     return (struct lmdb_database){.pad = u32_at(p),
-                             .flags = u16_at(p + 4),
-                             .depth = u16_at(p + 6),
-                             .branch = u64_at(p + 8),
-                             .leaf = u64_at(p + 16),
-                             .overflow = u64_at(p + 24),
-                             .entries = u64_at(p + 32),
-                             .root = u64_at(p + 40)};
+                                  .flags = u16_at(p + 4),
+                                  .depth = u16_at(p + 6),
+                                  .branch = u64_at(p + 8),
+                                  .leaf = u64_at(p + 16),
+                                  .overflow = u64_at(p + 24),
+                                  .entries = u64_at(p + 32),
+                                  .root = u64_at(p + 40)};
 }
 
 /* ---- Reading ---- */
@@ -273,7 +273,8 @@ static struct lmdb_node node_of(const struct tree_level *l, unsigned i, bool is_
 }
 
 /* Compares a key with the key of a node, in the database's order. The result is as for memcmp(). */
-static int compare(const struct page_walk *w, const uint8_t *key, size_t size, const struct lmdb_node *n)
+static int compare(const struct page_walk *w, const uint8_t *key, size_t size,
+                   const struct lmdb_node *n)
 {
     if (w->database->flags & DATABASE_INTEGER_KEYS && n->key_size == sizeof(uint64_t)) {
         uint64_t a = u64_at(key);
@@ -367,7 +368,8 @@ static const char *check_free_list_record(struct page_walk *w, const uint8_t *va
 
 /* Passes a record to the callback of a partial check, and ends the part once enough bytes have been
  * read. Returns the callback's result. */
-static const char *pass_record_to_callback(struct page_walk *w, const struct lmdb_node *n, const uint8_t *value)
+static const char *pass_record_to_callback(struct page_walk *w, const struct lmdb_node *n,
+                                           const uint8_t *value)
 {
     struct store_partial_check *part = w->part;
     const char *why = (w->is_main ? part->named : part->record)(
@@ -547,8 +549,8 @@ static const char *check_counts(const struct page_walk *w)
                : "the pages or entries of a database do not match the counts in its record";
 }
 
-static const char *walk_database(struct page_walk *w, const struct lmdb_database *database, bool is_main,
-                                 bool is_free)
+static const char *walk_database(struct page_walk *w, const struct lmdb_database *database,
+                                 bool is_main, bool is_free)
 {
     const char *why = NULL;
 

@@ -41,8 +41,8 @@ static inline uint8_t *store_direct_align(uint8_t *memory)
 /* Checks one record. Returns NULL, or why the record is damaged. */
 typedef const char *store_record_check(void *arg, struct cursor key, struct cursor value);
 
-struct store_partial_check {  /* one step in the check of a file that is checked piece by piece */
-    uint64_t bytes;  /* how much of its database to read at once */
+struct store_partial_check { /* one step in the check of a file that is checked piece by piece */
+    uint64_t bytes;          /* how much of its database to read at once */
     uint64_t commit; /* the id of a read transaction, which has to stay open during the check */
     /* called for each named record, and for each record of the part */
     store_record_check *named, *record;

@@ -31,8 +31,8 @@ static void check_content(struct store_open_file *f, const struct stat *open)
     f->commit = commit ? commit : f->commit;
 }
 
-/* Returns a hash of the path that the kernel has for an open file, or 0. The path changes if the file
- * is deleted or moved, and reading it needs no access to the directories. */
+/* Returns a hash of the path that the kernel has for an open file, or 0. The path changes if the
+ * file is deleted or moved, and reading it needs no access to the directories. */
 static uint64_t path_hash_of(int fd)
 {
     char link[32], path[PATH_MAX];
@@ -54,7 +54,7 @@ static bool has_moved(const struct store_open_file *f)
  * that fails, for example in a copy that belongs to root, the kernel's path still reveals a
  * loss. */
 static void check_name(const char *directory, struct store_open_file *f, const struct stat *open,
-                         struct store_finding *out)
+                       struct store_finding *out)
 {
     char path[PATH_MAX];
     struct stat named;
@@ -80,7 +80,7 @@ static void check_name(const char *directory, struct store_open_file *f, const s
 }
 
 static void check_file(const char *directory, struct store_open_file *f, bool with_content,
-                    struct store_finding *out)
+                       struct store_finding *out)
 {
     struct stat open;
 
@@ -98,8 +98,9 @@ static void check_file(const char *directory, struct store_open_file *f, bool wi
     }
 }
 
-/* Returns true if the name leads to the same inode as last time. It asks only for the inode, because
- * after a query of its times, Linux 6.13 and later update them at the next write to the file. */
+/* Returns true if the name leads to the same inode as last time. It asks only for the inode,
+ * because after a query of its times, Linux 6.13 and later update them at the next write to the
+ * file. */
 static bool has_known_inode(const char *directory, const struct store_open_file *f)
 {
     char path[PATH_MAX];

@@ -20,7 +20,8 @@ struct store_presence {
         bool is_comparable; /* its name and its descriptor referred to the same file at the start */
         dev_t device;       /* device and inode when the name last referred to this file */
         ino_t inode;
-        uint64_t path_hash; /* a hash of the kernel's path for the file at that time; 0 if unknown */
+        uint64_t
+            path_hash; /* a hash of the kernel's path for the file at that time; 0 if unknown */
         uint64_t size, commit; /* as last seen. raftd never lowers either */
         const char *damage; /* describes permanent damage to the content; NULL if there is none */
     } files[3];

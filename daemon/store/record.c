@@ -49,7 +49,8 @@ static void put_checksum(const char *name, uint8_t *record, size_t size)
 
 /* Verifies the checksum of a named record, and leaves the cursor `c` after it. Returns NULL, or
  * what is wrong. */
-static const char *verify_checksum(const char *name, const void *data, size_t size, struct cursor *c)
+static const char *verify_checksum(const char *name, const void *data, size_t size,
+                                   struct cursor *c)
 {
     if (size < 8) {
         return "record too short";
@@ -64,14 +65,15 @@ static const char *verify_checksum(const char *name, const void *data, size_t si
 /* Also rejects a record whose checksum fits another name, because its name is then damaged. */
 const char *store_record_check_named(struct cursor name, struct cursor record)
 {
-    static const char *const names[] = {STORE_NAME_FMT,  STORE_NAME_HARD, STORE_NAME_BOOT,
-                                        STORE_NAME_USED, STORE_NAME_BASE, STORE_NAME_POSITION,
+    static const char *const names[] = {STORE_NAME_FMT,    STORE_NAME_HARD, STORE_NAME_BOOT,
+                                        STORE_NAME_USED,   STORE_NAME_BASE, STORE_NAME_POSITION,
                                         STORE_NAME_APPLIED};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const bool has_name =
             name.left == strlen(names[i]) && memcmp(name.data, names[i], name.left) == 0;
-        const bool has_sum = !verify_checksum(names[i], record.data, record.left, &(struct cursor){0});
+        const bool has_sum =
+            !verify_checksum(names[i], record.data, record.left, &(struct cursor){0});
 
         if (has_name != has_sum) {
             return "the checksum of a named record differs";

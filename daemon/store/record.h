@@ -9,8 +9,8 @@
  *   jrn   u32 crc, u32 pages, u64 number, u32 page, u32 zero, u64 held: struct store_position
  *   applied (in state/)  u32 crc, u32 flags (1: came as a snapshot), u64 revision, u64 digest,
  *         a point
- *   summary (in state/)  bytes that came with the last checkpoint. They have a checksum of their own
- * A point: u64 index, u64 term, u64 chain, u64 membership index, the membership
+ *   summary (in state/)  bytes that came with the last checkpoint. They have a checksum of their
+ * own A point: u64 index, u64 term, u64 chain, u64 membership index, the membership
  *
  * Log records (database `log`, key u64 index in the machine's byte order). The CRC covers the index
  * and the rest:
@@ -40,9 +40,9 @@
 #define STORE_NAME_STAGED "incoming"
 
 enum {
-    /* The formats that this raftd reads. A directory begins with the first. state/ gets format 2 with
-     * the first rows of level 2, and format 4 with those of level 3. A new named record needs no new
-     * format. */
+    /* The formats that this raftd reads. A directory begins with the first. state/ gets format 2
+     * with the first rows of level 2, and format 4 with those of level 3. A new named record needs
+     * no new format. */
     STORE_FORMAT_MIN = 1,
     STORE_FORMAT_JOURNAL = 3, /* only log/, from a start to a clean stop: the journal is needed */
     STORE_FORMAT = 4,

@@ -183,7 +183,7 @@ static struct map_usage refresh_measures(struct store_reserve *r)
         r->step = store_reserve_step(store_file_system_bytes(r->env->path));
         atomic_store(&r->wanted, r->step);
         r->only_measures = store_blocks_are_copied_on_write(store_env_fd(r->env)) ||
-                   store_blocks_are_shared(store_env_fd(r->env));
+                           store_blocks_are_shared(store_env_fd(r->env));
     }
     if (r->only_measures) {
         estimate_from_free_space(r, m.used, m.used + r->step);

@@ -23,9 +23,9 @@ enum { STORE_RESERVE_AGAIN_MS = 1000 }; /* time between attempts while the reser
 
 struct store_reserve {
     const struct store_env *env;
-    uint64_t end;  /* the file has blocks up to here; 0: not known yet */
-    uint64_t step; /* bytes to reserve; 0: not known yet */
-    bool only_measures;    /* nothing is allocated, and `end` is derived from the free space */
+    uint64_t end;       /* the file has blocks up to here; 0: not known yet */
+    uint64_t step;      /* bytes to reserve; 0: not known yet */
+    bool only_measures; /* nothing is allocated, and `end` is derived from the free space */
     _Atomic uint64_t ahead, wanted, kept, free; /* see store_reserve_state */
     _Atomic bool low;
 };
@@ -50,7 +50,7 @@ int store_reserve_unshare(const struct store_reserve *r);
  * milliseconds until it has to be called again, or 0 for after the next commit. Sets `news` if
  * `low` has changed. */
 uint32_t store_reserve_refill(struct store_reserve *r, bool *news);
-struct store_space_need {       /* the most space that a commit takes */
+struct store_space_need { /* the most space that a commit takes */
     uint64_t bytes;       /* at the end of the file: large records need adjacent pages */
     uint64_t pages_bytes; /* in single pages, which may be reused ones */
 };

@@ -136,7 +136,7 @@ static uint64_t scan_highest_batch(const struct store_ring *ring, struct store_r
  * blocks is older, because the batch was then never acknowledged. Returns NULL, or what is
  * wrong. */
 static const char *gather_batch(const struct store_ring *ring, struct store_replay *r,
-                          struct buf *content)
+                                struct buf *content)
 {
     uint64_t start = (uint64_t)r->position.page * PAGE_BLOCKS;
     const struct block first = block_at(ring, start);

@@ -38,9 +38,9 @@ struct store_ring { /* a whole file; borrowed */
 
 struct store_replay {
     struct store_position position; /* in: the record `jrn`. Out: after the last whole batch */
-    struct store_log_shape shape;       /* in: of LMDB. Out: with the tail */
+    struct store_log_shape shape;   /* in: of LMDB. Out: with the tail */
     struct store_tail tail;         /* out; the caller frees it, also after a refusal */
-    bool is_intact;                  /* out: no block has a wrong checksum */
+    bool is_intact;                 /* out: no block has a wrong checksum */
     uint64_t offset;                /* out: of the block that was refused */
 };
 

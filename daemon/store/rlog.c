@@ -138,7 +138,7 @@ static int put_base(const struct store_env *env, MDB_txn *txn, const struct raft
 }
 
 static int trim_log(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_cursor *cursor,
-                  const struct store_batch *batch)
+                    const struct store_batch *batch)
 {
     MDB_val key;
     int rc = batch->reset ? mdb_drop(txn, dbi, 0)
@@ -148,7 +148,7 @@ static int trim_log(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi, MDB_
 }
 
 static int replace_entries(const struct store_env *env, MDB_txn *txn, MDB_cursor *cursor,
-                   const struct store_batch *batch)
+                           const struct store_batch *batch)
 {
     struct raft_point base;
 
@@ -267,7 +267,7 @@ static const char *verify_next_entry(struct store_log_walk *w, const struct raft
 }
 
 const char *store_walk_verify_next(struct store_log_walk *w, raft_index index, struct cursor record,
-                            struct raft_entry *out)
+                                   struct raft_entry *out)
 {
     struct store_entry_view view;
 
@@ -311,8 +311,8 @@ static int bad_entry(const struct store_reader *r, const struct store_verify_bas
     return 1;
 }
 
-static int verify_all(struct store_reader *r, const struct store_verify_basis *trust, struct store_log_walk *w,
-                      store_entry_cb *cb, void *arg)
+static int verify_all(struct store_reader *r, const struct store_verify_basis *trust,
+                      struct store_log_walk *w, store_entry_cb *cb, void *arg)
 {
     MDB_val key;
     MDB_val value;
@@ -326,8 +326,8 @@ static int verify_all(struct store_reader *r, const struct store_verify_basis *t
     for (; rc == 0 && w->next != trust->tail.first;
          rc = mdb_cursor_get(r->cursor, &key, &value, MDB_NEXT)) {
         struct raft_entry entry;
-        const char *why =
-            store_walk_verify_next(w, index_of(&key), cursor_over(value.mv_data, value.mv_size), &entry);
+        const char *why = store_walk_verify_next(w, index_of(&key),
+                                                 cursor_over(value.mv_data, value.mv_size), &entry);
         if (why) {
             return bad_entry(r, trust, w->next, why);
         }
@@ -348,8 +348,8 @@ static int verify_all(struct store_reader *r, const struct store_verify_basis *t
                : store_fault_report_running("the log cannot be read", r->env->path, rc);
 }
 
-int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *trust, store_entry_cb *cb,
-                      void *arg)
+int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *trust,
+                      store_entry_cb *cb, void *arg)
 {
     struct store_log_walk walk = store_walk_after(trust->base, trust->term_max);
     int rc = store_reader_begin(r);

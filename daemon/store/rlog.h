@@ -50,7 +50,7 @@ struct store_log_walk store_walk_after(const struct raft_point *base, raft_term 
  * and advances. Returns NULL, and the caller gets a reference to the entry's data; or returns what
  * is wrong. */
 const char *store_walk_verify_next(struct store_log_walk *w, raft_index index, struct cursor record,
-                            struct raft_entry *out);
+                                   struct raft_entry *out);
 
 /* Returns true if the state on disk, which is as of `applied`, contains the entry `index`. A
  * damaged log can then be repaired by letting it begin after `applied`. `applied` is NULL if there
@@ -69,8 +69,8 @@ struct store_verify_basis { /* what a log is verified against */
 /* Verifies the whole log and passes each entry to `cb`, for store_verify(). Returns 0, a negative
  * code, or 1 if an entry up to trust->applied is damaged. store_rlog_load() reads entries from LMDB
  * for store_load_entries(). */
-int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *trust, store_entry_cb *cb,
-                      void *arg);
+int store_rlog_verify(struct store_reader *r, const struct store_verify_basis *trust,
+                      store_entry_cb *cb, void *arg);
 uint32_t store_rlog_load(struct store_reader *r, raft_index first, uint32_t count_max,
                          uint64_t bytes_max, struct raft_entry *out);
 

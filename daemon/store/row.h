@@ -1,5 +1,5 @@
-/* row.h - one row of the state in LMDB, whose keys have at most 511 bytes. A row with a longer key has
- * a short name, and its key is in the value:
+/* row.h - one row of the state in LMDB, whose keys have at most 511 bytes. A row with a longer key
+ * has a short name, and its key is in the value:
  *
  *   name    0xff, u64 hash of the key, u64 number among the rows with that hash (big-endian)
  *   value   u16 size of the key (little-endian), the key, the row's value
@@ -17,7 +17,7 @@ struct store_tally { /* the rows that a scrub has counted so far */
     const struct store_auditor *auditor;
     void *audit;
     const struct store_partial_check *part; /* has the name of the last row counted */
-    bool is_void;                  /* the rows have changed in a way that invalidates the count */
+    bool is_void; /* the rows have changed in a way that invalidates the count */
 };
 
 /* Adds a row, given in its stored form, to the scrub's tally, or removes it if `is_gone` is set. */

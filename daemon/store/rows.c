@@ -38,7 +38,8 @@ static int put_rows(const struct store_rows *r, MDB_txn *txn,
     return rc;
 }
 
-static int put_applied(const struct store_env *env, MDB_txn *txn, const struct store_applied *applied)
+static int put_applied(const struct store_env *env, MDB_txn *txn,
+                       const struct store_applied *applied)
 {
     struct buf record = BUF_INIT;
 
@@ -115,7 +116,8 @@ static int open_staged(struct store_rows *r, unsigned flags)
 }
 
 /* Writes a checkpoint between two steps of a scrub. */
-static int write_between_scrub_steps(struct store_rows *r, const struct store_checkpoint *checkpoint)
+static int write_between_scrub_steps(struct store_rows *r,
+                                     const struct store_checkpoint *checkpoint)
 {
     (void)pthread_mutex_lock(&r->scrub_mutex);
     int rc = checkpoint->is_staged && !r->staged ? open_staged(r, MDB_CREATE) : 0;
@@ -133,21 +135,22 @@ static int write_between_scrub_steps(struct store_rows *r, const struct store_ch
  * change (at worst one page per row, or all pages). A snapshot copies no pages, because it drops
  * them. */
 static struct store_space_need need_of_checkpoint(const struct store_rows *r,
-                                            const struct store_checkpoint *checkpoint)
+                                                  const struct store_checkpoint *checkpoint)
 {
     const uint32_t page = r->env->page;
     uint64_t pages = (uint64_t)checkpoint->rows_count * page;
     uint64_t bytes = atomic_load(&r->bytes);
-    const bool is_snapshot = checkpoint->replaces_all || checkpoint->is_staged || checkpoint->takes_staged;
+    const bool is_snapshot =
+        checkpoint->replaces_all || checkpoint->is_staged || checkpoint->takes_staged;
     const uint64_t copied = is_snapshot ? 0 : min_u64(pages, bytes);
     const uint64_t freed = !is_snapshot ? copied
                            : checkpoint->is_staged
                                ? store_env_used_bytes(r->env, r->staged ? r->staged : r->dbi)
                                : bytes;
     /* The list of free pages has eight bytes for each page. */
-    struct store_space_need need = {.bytes =
-                                  (uint64_t)STORE_RESERVE_COMMIT_PAGES * page + freed / page * 8,
-                              .pages_bytes = copied};
+    struct store_space_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * page +
+                                             freed / page * 8,
+                                    .pages_bytes = copied};
 
     if (checkpoint->is_staged && checkpoint->rows_count > 0) {
         need.bytes *= 3; /* leaves the space to delete the staged rows, and for one more commit */
@@ -214,7 +217,8 @@ int store_rows_init(struct store_rows *r, const struct store_env *env)
         return store_fault_report("the state cannot be opened", env->path, rc);
     }
     atomic_store(&r->bytes, store_env_used_bytes(env, r->dbi));
-    int code = store_worker_init(&r->worker, "raftd-state", env->path, run_checkpoint_job, keep_space, r);
+    int code =
+        store_worker_init(&r->worker, "raftd-state", env->path, run_checkpoint_job, keep_space, r);
     if (code != 0) {
         log_error("store", "the state thread cannot be prepared", LOG_ERR(code));
     }
@@ -328,7 +332,8 @@ static int check_empty(const struct store_rows *r, MDB_txn *txn)
     return stat.ms_entries ? refuse(r, "there are rows, but the mark is missing") : 0;
 }
 
-int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg, struct store_applied *out)
+int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
+                    struct store_applied *out)
 {
     MDB_txn *txn;
     int rc = mdb_txn_begin(r->env->mdb, NULL, MDB_RDONLY, &txn);

@@ -26,16 +26,16 @@ struct store_rows {
     struct store_checkpoint checkpoint; /* being written */
     _Atomic uint64_t bytes;             /* store_env_used_bytes(), as of the last result or later */
     uint64_t pool_bytes;                /* for the next store_dirty_pages_free() */
-    pthread_mutex_t scrub_mutex;              /* held for a checkpoint, or for a step of a scrub */
-    struct store_tally *tally;          /* of the scrub under way, or NULL; guarded by `scrub_mutex` */
+    pthread_mutex_t scrub_mutex;        /* held for a checkpoint, or for a step of a scrub */
+    struct store_tally *tally; /* of the scrub under way, or NULL; guarded by `scrub_mutex` */
 };
 
 /* Opens the database of rows, creating it if necessary, and prepares the state thread. Returns 0,
  * or after logging the error -RD_ECORRUPT, -RD_EDISK, -RD_EDISK_FULL or -errno. */
 int store_rows_init(struct store_rows *r, const struct store_env *env);
 
-/* Deletes the staged rows that an earlier process has left. Call it before the worker starts. If there is
- * no space for that, they stay until the next snapshot or start. */
+/* Deletes the staged rows that an earlier process has left. Call it before the worker starts. If
+ * there is no space for that, they stay until the next snapshot or start. */
 void store_rows_drop_staged(struct store_rows *r);
 
 /* Opens the database of rows read-only. Returns 0, a negative code, or 1 if the database does not
@@ -44,7 +44,8 @@ int store_rows_open_read_only(struct store_rows *r, const struct store_env *env)
 
 /* Writes a checkpoint on the calling thread, for commands on a directory that no raftd uses.
  * Returns 0, or a negative code after logging the error. */
-int store_rows_write_offline(const struct store_env *env, const struct store_checkpoint *checkpoint);
+int store_rows_write_offline(const struct store_env *env,
+                             const struct store_checkpoint *checkpoint);
 
 /* Reads the log position that the rows reflect in this transaction; its index is 0 if there are no
  * rows. The caller gets a reference. Returns 0, or a negative code after logging the error. */
@@ -58,6 +59,7 @@ int store_rows_load(const struct store_rows *r, store_row_cb *cb, void *arg,
 /* Opens a snapshot, which reads all rows as they are now while checkpoints continue (snapshot.c).
  * Its read transaction keeps old pages in use, so each checkpoint makes the file grow. That growth
  * is limited. */
-struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_applied *applied);
+struct store_snapshot *store_snapshot_of(const struct store_rows *rows,
+                                         struct store_applied *applied);
 
 #endif

@@ -1,8 +1,8 @@
 /* saved_history.h - log/history: the file that a clean stop leaves for the next start.
  *
- * The node can do without it, and any beginning of its content is useful (core/state/saved.h). So
- * if the disk is slow or nearly full, the file is shorter. Every version of raftd ignores unknown
- * files in log/, and removes them with the store.
+ * The node can do without it, and any beginning of its content is useful
+ * (core/state/saved_history.h). So if the disk is slow or nearly full, the file is shorter. Every
+ * version of raftd ignores unknown files in log/, and removes them with the store.
  *
  * Threads: loop thread, while the data directory is locked. Errors: a warning in the log. */
 #ifndef RAFTD_STORE_SAVED_HISTORY_H

@@ -14,7 +14,8 @@
 
 enum {
     STEP_BYTES = 512 << 10,
-    /* A commit may write a meta page while a step reads it. Damage is still there at the next step. */
+    /* A commit may write a meta page while a step reads it. Damage is still there at the next
+     * step. */
     FAILURES_FOR_DAMAGE = 5,
 };
 
@@ -65,7 +66,8 @@ static const char *check_named(void *scrub, struct cursor name, struct cursor va
  * unknown. */
 static void resume_walk(struct store_scrub *s, raft_index after)
 {
-    s->walk = (struct store_log_walk){.next = after + 1, .lacks_chain = true, .term_max = UINT64_MAX};
+    s->walk =
+        (struct store_log_walk){.next = after + 1, .lacks_chain = true, .term_max = UINT64_MAX};
 }
 
 /* Verifies one log record, and remembers it if it is damaged. The step continues, because the state
@@ -145,8 +147,9 @@ static const char *read_part(struct store_scrub *s, const struct store_env *env)
     return why || s->has_database ? why : "its database is missing";
 }
 
-/* Returns true for the errors with which a disk or a file system reports data that it cannot return:
- * a bad sector, or a wrong checksum of its own. Others, such as EMFILE, say nothing about the data. */
+/* Returns true for the errors with which a disk or a file system reports data that it cannot
+ * return: a bad sector, or a wrong checksum of its own. Others, such as EMFILE, say nothing about
+ * the data. */
 static bool is_read_error(int error)
 {
     return error == EIO || error == ENODATA || error == EILSEQ || error == EBADMSG ||
@@ -242,7 +245,8 @@ static void begin_count(struct store_scrub *s)
 
 static bool rows_match(const struct store_scrub *s)
 {
-    return s->applied.at.index ? s->auditor->matches(s->tally.audit, &s->applied) : !s->part.key_size;
+    return s->applied.at.index ? s->auditor->matches(s->tally.audit, &s->applied)
+                               : !s->part.key_size;
 }
 
 static bool step_in_state(struct store_scrub *s, struct store_finding *out)
@@ -281,7 +285,8 @@ static bool step_in_journal(struct store_scrub *s, struct store_finding *out)
 {
     const int fd = open_direct(s, s->journal_fd);
 
-    s->part = (struct store_partial_check){.is_last = true, .error = fd < 0 ? -fd : read_to_end(fd)};
+    s->part =
+        (struct store_partial_check){.is_last = true, .error = fd < 0 ? -fd : read_to_end(fd)};
     if (fd >= 0) {
         fd_close(fd);
     }

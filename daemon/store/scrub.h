@@ -32,10 +32,10 @@ struct store_scrub {
     raft_index last; /* later entries were written after the scrub began */
     int journal_fd;  /* -1: there is no journal */
     enum store_scrub_file file;
-    struct store_partial_check part;     /* of the current file */
-    uint32_t failures;          /* steps in a row that have met damage or a read error */
-    uint32_t rereads;           /* of the current part, because it has a damaged entry */
-    struct store_bad_entry bad; /* the last damaged entry so far */
+    struct store_partial_check part; /* of the current file */
+    uint32_t failures;               /* steps in a row that have met damage or a read error */
+    uint32_t rereads;                /* of the current part, because it has a damaged entry */
+    struct store_bad_entry bad;      /* the last damaged entry so far */
     struct store_tally tally;
     /* Of the current step: */
     struct store_log_walk walk;

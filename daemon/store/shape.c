@@ -14,7 +14,8 @@ void store_batch_set_hard(struct store_batch *batch, struct store_hard_state har
     batch->loyal_ms = hard.loyal_ms;
 }
 
-static const char *check_hard(const struct store_hard_state *saved, const struct store_hard_state *next)
+static const char *check_hard(const struct store_hard_state *saved,
+                              const struct store_hard_state *next)
 {
     if (next->term < saved->term) {
         return "a batch lowers the term";
@@ -23,7 +24,8 @@ static const char *check_hard(const struct store_hard_state *saved, const struct
     return keeps_vote ? NULL : "a batch changes the vote within a term";
 }
 
-static const char *check_entries(const struct store_log_shape *shape, const struct store_batch *batch)
+static const char *check_entries(const struct store_log_shape *shape,
+                                 const struct store_batch *batch)
 {
     if ((batch->first == 0) != (batch->entries_count == 0)) {
         return "a batch has a first index without entries, or entries without one";

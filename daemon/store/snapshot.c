@@ -40,7 +40,8 @@ static uint64_t growth_allowed(const struct store_snapshot *s)
     return max_u64(bytes, GROWTH_MIN_BYTES) / stat.ms_psize;
 }
 
-struct store_snapshot *store_snapshot_of(const struct store_rows *rows, struct store_applied *applied)
+struct store_snapshot *store_snapshot_of(const struct store_rows *rows,
+                                         struct store_applied *applied)
 {
     struct store_snapshot *s = mem_zalloc(sizeof *s);
 

@@ -5,8 +5,8 @@
 #include "store/mapped.h"
 #include "store/record.h"
 
-/* LMDB 0.9 (mdb.c) keeps the root and the counts of each named database in a record of the unnamed one,
- * and marks that record with this flag. */
+/* LMDB 0.9 (mdb.c) keeps the root and the counts of each named database in a record of the unnamed
+ * one, and marks that record with this flag. */
 enum { DATABASE_SIZE = 48, NODE_DATABASE = 0x02 };
 
 struct database_record {

@@ -170,8 +170,8 @@ int store_verify(struct store *s, const struct raft_point *applied, store_entry_
 {
     bool needless = applied->index > s->base.index && applied->term <= s->committer.shape.hard.term;
     const struct store_verify_basis trust = {.base = &s->base,
-                                      .term_max = s->committer.shape.hard.term,
-                                      .applied = needless ? applied : NULL};
+                                             .term_max = s->committer.shape.hard.term,
+                                             .applied = needless ? applied : NULL};
     int code = store_rlog_verify(&s->reader, &trust, cb, arg);
 
     return code == 1 ? begin_after(s, applied, info) : code;
@@ -308,7 +308,7 @@ raft_index store_scrub_entry_to_drop(struct store *s)
 }
 
 uint32_t store_load_entries(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,
-                    struct raft_entry *out)
+                            struct raft_entry *out)
 {
     struct store *s = arg;
     raft_index end = store_committer_first_in_tail(&s->committer);

@@ -46,9 +46,9 @@ struct store_info { /* what store_open() found or created */
     char used_by[STORE_VERSION_SIZE]; /* the version of raftd that started before; "": unknown */
 };
 
-struct store_progress {   /* progress of long work: reading and verifying a directory */
-    const char *what; /* "verifying the log" */
-    const char *unit; /* "entries" */
+struct store_progress { /* progress of long work: reading and verifying a directory */
+    const char *what;   /* "verifying the log" */
+    const char *unit;   /* "entries" */
     uint64_t done, total;
 };
 /* Sets the process-wide callback for the progress of long work, or none if `cb` is NULL. Call this
@@ -129,7 +129,7 @@ const struct store_finding *store_batch_finding(const struct store *s);
 
 /* ---- The rows of the state, written later than the log ---- */
 
-struct store_applied {       /* the log position that the rows reflect */
+struct store_applied {    /* the log position that the rows reflect */
     struct raft_point at; /* index 0: nothing was applied and there are no rows */
     uint64_t revision;
     uint64_t digest; /* of all rows */
@@ -161,10 +161,10 @@ static inline uint32_t store_format_for(unsigned level)
 }
 
 struct store_checkpoint {
-    uint32_t format; /* the format that the rows need, from store_format_for() */
-    bool replaces_all;       /* these are all rows: delete the old ones */
-    /* The rows are a part of a snapshot. They and `replaces_all` change only the staged rows, which a restart
-     * deletes, and the other fields are not used. */
+    uint32_t format;   /* the format that the rows need, from store_format_for() */
+    bool replaces_all; /* these are all rows: delete the old ones */
+    /* The rows are a part of a snapshot. They and `replaces_all` change only the staged rows, which
+     * a restart deletes, and the other fields are not used. */
     bool is_staged;
     bool takes_staged; /* first, the staged rows replace the old ones */
     const struct store_row *rows;
@@ -202,7 +202,7 @@ void store_snapshot_close(struct store_snapshot *snapshot);
  * used as raft_load_cb; `arg` is the store. If an entry is damaged, the process ends with status
  * 81, and the next start decides what to do. */
 uint32_t store_load_entries(void *arg, raft_index first, uint32_t count_max, uint64_t bytes_max,
-                    struct raft_entry *out);
+                            struct raft_entry *out);
 
 /* ---- Checks while raftd runs. They wait for the disk, so each needs a thread of its own ---- */
 

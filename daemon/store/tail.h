@@ -28,7 +28,7 @@ void store_tail_done(struct store_tail *t); /* leaves the tail empty */
 struct store_batch store_tail_batch(const struct store_tail *t);
 
 bool store_tail_supersedes(const struct store_tail *t,
-                        raft_index index); /* true if `index` is at or after `first` */
+                           raft_index index); /* true if `index` is at or after `first` */
 const struct raft_entry *store_tail_entry(const struct store_tail *t,
                                           raft_index index); /* NULL if the tail lacks it */
 

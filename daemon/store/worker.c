@@ -95,7 +95,8 @@ static void *worker_main(void *arg)
 {
     struct store_worker *w = arg;
 
-    /* glibc reserves 64 MiB of address space at a thread's first allocation: now, not under load. */
+    /* glibc reserves 64 MiB of address space at a thread's first allocation: now, not under
+     * load. */
     mem_free(mem_alloc(1));
     (void)pthread_mutex_lock(&w->mutex);
     run_upkeep(w);

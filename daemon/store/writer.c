@@ -50,7 +50,7 @@ static int write_commit(const struct store_env *env, MDB_dbi dbi, const struct s
 }
 
 void store_writer_add_need(const struct store_writer *w, const struct store_batch *batch,
-                       struct store_space_need *need)
+                           struct store_space_need *need)
 {
     for (uint32_t i = 0; i < batch->entries_count; i++) {
         store_need_add_record(store_record_entry_size(&batch->entries[i]), w->env->page, need);
@@ -58,7 +58,7 @@ void store_writer_add_need(const struct store_writer *w, const struct store_batc
 }
 
 static struct store_space_need need_of_commit(const struct store_writer *w,
-                                        const struct store_commit *commit)
+                                              const struct store_commit *commit)
 {
     struct store_space_need need = {.bytes = (uint64_t)STORE_RESERVE_COMMIT_PAGES * w->env->page};
 
@@ -96,7 +96,7 @@ static int run_commit_job(void *arg, const void *job)
         return -RD_EDISK_FULL;
     }
     int code = store_fault_check_commit("the log cannot be written, raftd ends", w->env->path,
-                                     write_commit(w->env, w->dbi, commit));
+                                        write_commit(w->env, w->dbi, commit));
     if (commit->presence) {
         store_presence_check_names(commit->presence);
     }
@@ -148,7 +148,7 @@ bool store_writer_reserve_now(struct store_writer *w)
 }
 
 int store_writer_write_offline(const struct store_env *env, MDB_dbi dbi,
-                         const struct store_commit *commit)
+                               const struct store_commit *commit)
 {
     int rc = write_commit(env, dbi, commit);
 

@@ -37,8 +37,8 @@ int store_writer_init(struct store_writer *w, const struct store_env *env,
 /* These write a commit, and fill the space reservation, on the calling thread. Use them only before
  * the log thread runs. */
 int store_writer_write_now(struct store_writer *w,
-                     const struct store_commit *commit); /* returns 0 or a negative code */
-bool store_writer_reserve_now(struct store_writer *w);   /* false: the reserve is low */
+                           const struct store_commit *commit); /* returns 0 or a negative code */
+bool store_writer_reserve_now(struct store_writer *w);         /* false: the reserve is low */
 
 /* Writes the parts of `commit` within the caller's transaction. Returns LMDB's code. */
 int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
@@ -46,7 +46,7 @@ int store_writer_put(const struct store_env *env, MDB_txn *txn, MDB_dbi dbi,
 /* Writes a commit on the calling thread, for commands on a directory that no raftd uses. Returns 0,
  * or a negative code after logging the error. */
 int store_writer_write_offline(const struct store_env *env, MDB_dbi dbi,
-                         const struct store_commit *commit);
+                               const struct store_commit *commit);
 
 /* Hands a commit to the log thread. The worker's result is 0, or says why nothing was written:
  * -RD_EMAP_FULL, or -RD_EDISK_FULL if it was stopped while it waited for space. Any other failure
@@ -55,7 +55,7 @@ void store_writer_submit(struct store_writer *w, const struct store_commit *comm
 
 /* Adds the disk space for the batch's entries to `need`. */
 void store_writer_add_need(const struct store_writer *w, const struct store_batch *batch,
-                       struct store_space_need *need);
+                           struct store_space_need *need);
 /* Returns the reserved bytes available for new entries (store_reserve_available()), as of the last
  * result or later. */
 uint64_t store_writer_available(const struct store_writer *w);

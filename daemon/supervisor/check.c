@@ -11,7 +11,7 @@
 enum {
     END_MS = 2000,     /* for the checker to kill the last check */
     FIRST_MS = 500,    /* a standby joins the queue after this time, even without a result */
-    RESTART_MS = 1000,   /* between two starts of a standby's checker */
+    RESTART_MS = 1000, /* between two starts of a standby's checker */
     REFUSAL_MS = 3000, /* for a planned move to see why --ready has failed, also on slow disks */
     /* The default of --check-start for a lock that follows the leader. No member leads while the
      * applications stop for a handover, so it is longer than their grace period. */
@@ -162,17 +162,20 @@ static void handle_checker_report(struct check *c, const struct resource_context
         notify_checker_of_start(c, context);
     }
     const int code = subprocess_next(&c->checker, &report, sizeof report);
-    if (code > 0 && (!c->notified_starts || report.began < c->started_at)) { /* from before a pause */
+    if (code > 0 &&
+        (!c->notified_starts || report.began < c->started_at)) { /* from before a pause */
         return;
     }
     if (code > 0 && report.result == CHECKER_PASSED) {
         c->task.has_passed = true;
         (void)resource_report(r, EVENT_UP);
     } else if (code) {
-        const bool is_recoverable = code > 0 && (report.result == CHECKER_NOT_PASSED || c->task.keeps_daemons);
+        const bool is_recoverable =
+            code > 0 && (report.result == CHECKER_NOT_PASSED || c->task.keeps_daemons);
 
         (void)ctl_fail(&r->error, -RD_ENOT_READY, "%s", code > 0 ? report.why : has_died);
-        struct trouble *trouble = resource_report_error(r, is_recoverable ? EVENT_CHECK_FAILED : EVENT_FAILED);
+        struct trouble *trouble =
+            resource_report_error(r, is_recoverable ? EVENT_CHECK_FAILED : EVENT_FAILED);
         trouble->is_routine = true;
         trouble->ending = ENDING_CHECK_FAILED;
         trouble->public_reason = PUBLIC_WHY_CHECK;
@@ -296,7 +299,8 @@ static struct fitness evaluate_fitness(struct resource *r, struct resource_conte
         c->last = (struct checker_report){0};
         return (struct fitness){.status = FITNESS_FIT};
     }
-    const struct checker_report *counts = mono_now_ms() < c->failed_move_until ? &c->failed_move_check : &c->last;
+    const struct checker_report *counts =
+        mono_now_ms() < c->failed_move_until ? &c->failed_move_check : &c->last;
     const struct fitness result =
         resource_fitness(counts->began && counts->result == CHECKER_PASSED, counts->why,
                          c->task.mode == CHECKER_OF_READINESS ? "--ready fails" : PUBLIC_WHY_CHECK);

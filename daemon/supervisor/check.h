@@ -12,12 +12,13 @@ struct check {
     struct resource resource; /* has the checker's socket while its reports matter */
     struct checker_task task;
     struct subprocess checker;
-    uint64_t notified_starts; /* starts of the program that the checker knows of; 0 while it is idle */
-    struct checker_report last;    /* a standby's last result; `began` is 0 before the first */
+    uint64_t
+        notified_starts; /* starts of the program that the checker knows of; 0 while it is idle */
+    struct checker_report last; /* a standby's last result; `began` is 0 before the first */
     struct checker_report failed_move_check; /* the last failed run for a planned move */
-    mono_ms failed_move_until;         /* until this time, that run overrides `last` */
-    mono_ms started_at;            /* when the checker, or the checks of a holder, started */
-    uint64_t restarts;             /* the context's `restarts` when a checker was last notified */
+    mono_ms failed_move_until;               /* until this time, that run overrides `last` */
+    mono_ms started_at; /* when the checker, or the checks of a holder, started */
+    uint64_t restarts;  /* the context's `restarts` when a checker was last notified */
     uint64_t asked,
         consulted;    /* the last consultation that --ready was asked for, and that it answered */
     mono_ms asked_at; /* 0 if the current checker was not asked */
@@ -27,7 +28,8 @@ struct check {
 };
 
 /* Returns true if the lock follows the leader: it has neither a program nor units, and its check is
- * `raftctl is-leader`. That check then says where the lock belongs, and not whether a host works. */
+ * `raftctl is-leader`. That check then says where the lock belongs, and not whether a host
+ * works. */
 bool check_follows_leader(const struct invocation *inv);
 
 /* Initializes the check resource from the options. Without a script, the resource is idle until a

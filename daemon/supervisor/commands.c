@@ -11,7 +11,7 @@
 #include "base/units.h"
 #include "client/lock_name.h"
 #include "client/output.h"
-#include "core/state/notes.h"
+#include "core/state/status_record.h"
 #include "supervisor/check.h"
 #include "supervisor/dry_run.h"
 #include "supervisor/free_units.h"
@@ -41,7 +41,7 @@ static bool runs_service(const struct invocation *inv, const struct claim_kind *
 /* Builds the loop's plan from the options. A `wait_ms` of 0 means a single attempt, for which raftd
  * gets the usual timeout. */
 static struct loop_plan build_plan(const struct ctl *ctl, const struct invocation *inv,
-                                const struct claim_kind *kind, uint64_t wait_ms)
+                                   const struct claim_kind *kind, uint64_t wait_ms)
 {
     const uint64_t grace_ms = inv->units.count ? ADMIN_GRACE_DEFAULT_MS : GRACE_MS_DEFAULT;
 
@@ -75,7 +75,8 @@ static int suppress_usage(int code, struct ctl_error *e)
 
 /* Validates --name, and fills `out` with the name and a hash of the command. The name is copied,
  * because exec-keeper overwrites its command line. */
-static int describe_exec(const struct invocation *inv, struct exec_identity *out, struct ctl_error *e)
+static int describe_exec(const struct invocation *inv, struct exec_identity *out,
+                         struct ctl_error *e)
 {
     const char *name = inv->text[OPT_APPLICATION];
 
@@ -92,8 +93,8 @@ static int describe_exec(const struct invocation *inv, struct exec_identity *out
 
 int exec_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct loop_plan plan =
-        build_plan(ctl, inv, &claim_of_leadership, options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
+    struct loop_plan plan = build_plan(ctl, inv, &claim_of_leadership,
+                                       options_number(inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
     struct check check;
 
     ctl_never_block();
@@ -152,7 +153,7 @@ int lock_try(const struct ctl *ctl, const struct invocation *inv, struct resourc
 
 /* ---- lock ---- */
 
-struct lock_command {                  /* all state of the command `lock` */
+struct lock_command {             /* all state of the command `lock` */
     struct invocation given, inv; /* the options without the lock file, and with it */
     struct ctl ctl;
     struct loop_plan plan;
@@ -251,7 +252,7 @@ static int open_checks(struct lock_command *h, struct ctl_error *e)
 static struct loop_plan build_lock_plan(const struct lock_command *h)
 {
     return build_plan(&h->ctl, &h->inv, &claim_of_lock,
-                   options_number(&h->inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
+                      options_number(&h->inv, OPT_WAIT_TIMEOUT, UINT64_MAX));
 }
 
 static int open_resources(struct lock_command *h, struct ctl_error *e)
@@ -406,8 +407,9 @@ static void find_warnings(struct lock_command *h, bool is_for_systemd)
 }
 
 /* Reads and validates the lock file for a reload, in a process of its own. This is the
- * reader_try_fn of reader.h. */
-static const struct invocation *validate_lock_file(void *command, bool is_asked, struct ctl_error *e)
+ * reader_try_fn of lock_file_reader.h. */
+static const struct invocation *validate_lock_file(void *command, bool is_asked,
+                                                   struct ctl_error *e)
 {
     struct lock_command *h = command;
     const struct invocation running = h->inv;
@@ -484,7 +486,8 @@ static int run_dry_run(struct lock_command *h, struct ctl_error *e)
 
 /* Runs `lock --reload` or `lock --free-units`, after checking that no other option or command is
  * given. */
-static int run_reload_or_free_units(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+static int run_reload_or_free_units(struct ctl *ctl, const struct invocation *inv,
+                                    struct ctl_error *e)
 {
     const enum option_id own = inv->set[OPT_RELOAD] ? OPT_RELOAD : OPT_FREE_UNITS;
     const char *name = ctl_options[own].name;
@@ -525,7 +528,8 @@ int lock_run(struct ctl *ctl, const struct invocation *given, struct ctl_error *
         return result_of(clean_up(&h, e), e);
     }
     if (h.service.dir && inv->set[OPT_LOCK_FILE]) {
-        reload_open(&h.reload, &h.service, inv, &(struct reload_owner){validate_lock_file, apply_live_options, &h});
+        reload_open(&h.reload, &h.service, inv,
+                    &(struct reload_owner){validate_lock_file, apply_live_options, &h});
     }
     int code = read_options(&h, e);
     code = code ? code : open_resources(&h, e);

@@ -115,7 +115,7 @@ static void print_keys(const char *path, const json_t *keys)
 }
 
 static int print_json(const struct invocation *inv, json_t *keys, const char *companions,
-                    struct ctl_error *e)
+                      struct ctl_error *e)
 {
     json_t *warnings = json_array();
 

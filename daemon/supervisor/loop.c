@@ -77,7 +77,7 @@ static void notify_resources(struct loop *l, enum effect_type type)
 }
 
 static void perform_effect(struct loop *l, const struct effect *effect,
-                      const struct supervisor_effects *all)
+                           const struct supervisor_effects *all)
 {
     struct resource *r = l->plan.resources[effect->resource];
 
@@ -197,13 +197,13 @@ static void apply_reload(struct loop *l)
 {
     const struct loop_plan *next = l->caller_plan;
     const struct reloaded_settings settings = {.grace_ms = next->settings.grace_ms,
-                                          .planned_grace_ms = next->settings.planned_grace_ms,
-                                          .check_age_ms = next->settings.check_age_ms,
-                                          .follows_leader = next->settings.follows_leader,
-                                          .consults = next->settings.consults,
-                                          .has_ready = next->settings.has_ready,
-                                          .has_new_value =
-                                              next->candidate.value != l->link.lock.value};
+                                               .planned_grace_ms = next->settings.planned_grace_ms,
+                                               .check_age_ms = next->settings.check_age_ms,
+                                               .follows_leader = next->settings.follows_leader,
+                                               .consults = next->settings.consults,
+                                               .has_ready = next->settings.has_ready,
+                                               .has_new_value =
+                                                   next->candidate.value != l->link.lock.value};
 
     l->link.lock = next->candidate;
     l->link.has_warned_of_preferred = false;
@@ -238,7 +238,8 @@ static int signals_fd(const struct loop *l)
 {
     const struct supervisor *s = &l->supervisor;
 
-    return s->phase < PHASE_STOPPING && !supervisor_has_started_program(s) ? l->context.relay.fd : -1;
+    return s->phase < PHASE_STOPPING && !supervisor_has_started_program(s) ? l->context.relay.fd
+                                                                           : -1;
 }
 
 /* Runs one pass of the loop, which feeds all pending events to the supervisor. The program is
@@ -317,7 +318,8 @@ static void clean_up_orphan(void *loop)
     for (uint32_t i = 0; i < l->plan.settings.resources_count; i++) {
         reset_resource(l->plan.resources[i]);
     }
-    dispatch_event(l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.orphaned_entry});
+    dispatch_event(
+        l, &(struct supervisor_event){.type = EVENT_ORPHANED, .answer = l->plan.orphaned_entry});
     run(l);
 }
 

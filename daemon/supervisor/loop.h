@@ -19,7 +19,8 @@ struct loop_plan { /* all pointers are borrowed */
     struct service *service; /* may be NULL */
     /* may be NULL. A reload changes the lock's facts and the times of `settings` */
     struct lock_reload *reload;
-    struct query_answer orphaned_entry; /* `lease` and `revision` of a killed raftctl to clean up after; or zeros */
+    struct query_answer
+        orphaned_entry; /* `lease` and `revision` of a killed raftctl to clean up after; or zeros */
 };
 
 void loop_plan_add(struct loop_plan *plan, struct resource *r); /* NULL is ignored */

@@ -12,7 +12,10 @@
 #include "client/output.h"
 #include "supervisor/process/pin.h"
 
-enum { CGROUP_POLL_MS_MIN = 10, CGROUP_POLL_MS_MAX = 2000 }; /* between two checks of the control groups */
+enum {
+    CGROUP_POLL_MS_MIN = 10,
+    CGROUP_POLL_MS_MAX = 2000
+};                             /* between two checks of the control groups */
 enum { DAEMONIZE_MS = 10000 }; /* a program that starts a daemon exits within this time */
 
 /* ---- The start ---- */
@@ -43,7 +46,8 @@ static int set_env_of_lock(const struct resource_context *c)
     }
     (void)snprintf(lease, sizeof lease, "%" PRIx64, t->lease);
     buf_printf(&held, "%s%s:%" PRIu64 ",", c->enclosing_locks, t->cluster_id, t->deadline.fence);
-    const int code = set_env_text("RAFTD_LOCK", c->inv->args[0]) || set_env_text("RAFTD_LEASE", lease) ||
+    const int code = set_env_text("RAFTD_LOCK", c->inv->args[0]) ||
+                     set_env_text("RAFTD_LEASE", lease) ||
                      set_env_text("RAFTD_HELD", buf_str(&held));
     buf_done(&held);
     return code;
@@ -154,7 +158,8 @@ static enum ending ending_of(const struct resource_context *c)
 
 /* Handles the processes that were stopped after the program had exited by itself with 0. For a job
  * they were only helpers. A service has probably started its daemon in the background, so it has
- * failed. A restart cannot repair that, unless the program had run in the foreground for a while. */
+ * failed. A restart cannot repair that, unless the program had run in the foreground for a
+ * while. */
 static void report_leftovers(struct program *p, const struct resource_context *c)
 {
     struct resource *r = &p->resource;
@@ -200,7 +205,8 @@ static void report_end(struct resource *r, const struct resource_context *c)
         cause_of(&c->job, ending_of(c), supervisor_program_name(c->supervisor));
 
     r->error.code = error_of_job(&c->job, supervisor_program_name(c->supervisor), &r->error);
-    r->error.status = c->job.start_errno || c->job.guardian_died ? SUPERVISOR_LOST : r->error.status;
+    r->error.status =
+        c->job.start_errno || c->job.guardian_died ? SUPERVISOR_LOST : r->error.status;
     resource_report_error(r, EVENT_DOWN)->ending = ending_of(c);
     resource_report_cause(r, &cause);
     if (c->job.leftovers.text[0] && !r->error.code && !c->supervisor->tenure.stopped_at &&
@@ -221,7 +227,9 @@ static bool has_escaped(struct program *p, struct resource_context *c, mono_ms n
         return false;
     }
     const bool is_within = c->cgroup[0] && family_is_in_cgroup(&c->job.family, c->cgroup);
-    p->cgroup_poll.at = is_within ? retry_later(&p->cgroup_poll, now, CGROUP_POLL_MS_MIN, CGROUP_POLL_MS_MAX) : UINT64_MAX;
+    p->cgroup_poll.at =
+        is_within ? retry_later(&p->cgroup_poll, now, CGROUP_POLL_MS_MIN, CGROUP_POLL_MS_MAX)
+                  : UINT64_MAX;
     return c->cgroup[0] && !is_within;
 }
 
@@ -301,7 +309,8 @@ static void renew(struct resource *r, struct resource_context *c)
 static uint64_t grace_of(const struct resource_context *c)
 {
     const struct tenure *t = &c->supervisor->tenure;
-    const bool is_planned = t->is_moving || (!t->stopped_at && relay_has_received(&c->relay, SIGTERM));
+    const bool is_planned =
+        t->is_moving || (!t->stopped_at && relay_has_received(&c->relay, SIGTERM));
 
     return is_planned ? supervisor_planned_grace_ms(c->supervisor) : t->deadline.grace_ms;
 }

@@ -1,5 +1,5 @@
-/* program.h - the last resource: the program, which runs under its guardian (process/guard.h). Without
- * a command, it is a process that waits for a signal. Threads: one. */
+/* program.h - the last resource: the program, which runs under its guardian (process/guard.h).
+ * Without a command, it is a process that waits for a signal. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_PROGRAM_H
 #define RAFTD_SUPERVISOR_PROGRAM_H
 
@@ -11,10 +11,10 @@ struct program {
     bool was_in_foreground;
     bool is_absent, has_run;
     mono_ms started_at;
-    bool has_noted_wait;  /* the wait for a job's descendants was printed */
-    bool was_interrupted; /* a SIGINT has come during the stop */
-    unsigned reported;    /* a bit for each type of event that was reported */
-    struct retry cgroup_poll;    /* when to check the control groups of its processes */
+    bool has_noted_wait;      /* the wait for a job's descendants was printed */
+    bool was_interrupted;     /* a SIGINT has come during the stop */
+    unsigned reported;        /* a bit for each type of event that was reported */
+    struct retry cgroup_poll; /* when to check the control groups of its processes */
 };
 
 /* Initializes the program's resource, checks that this host can watch a program, and catches the

@@ -16,7 +16,7 @@
 #include "supervisor/units/gate.h"
 
 enum {
-    RESTART_MS = 1000,    /* between two starts of a reader */
+    RESTART_MS = 1000,  /* between two starts of a reader */
     REPEATED_MS = 5000, /* a start within this time after a failed one is systemd's own */
     END_MS = 2000,      /* for the subprocesses, before raftctl starts again */
     POLL_MS = 5,
@@ -147,8 +147,8 @@ static enum reload_action drop_reload(struct lock_reload *r)
     return RELOAD_NOTHING;
 }
 
-static void reject_reload(struct lock_reload *r, const struct reader_result *news, const struct invocation *next,
-                 bool is_outside)
+static void reject_reload(struct lock_reload *r, const struct reader_result *news,
+                          const struct invocation *next, bool is_outside)
 {
     struct buf text = BUF_INIT, names = BUF_INIT;
 
@@ -184,7 +184,7 @@ static void copy_live_keys(struct invocation *inv, struct invocation *next)
 }
 
 static enum reload_action apply(struct lock_reload *r, const struct reader_result *news,
-                               struct invocation *next, struct buf *texts)
+                                struct invocation *next, struct buf *texts)
 {
     struct buf text = BUF_INIT, names = BUF_INIT;
     const bool has_changes = reload_list_changes(r->inv, next, KEY_LIVE, &names) > 0;
@@ -216,7 +216,8 @@ static enum reload_action request_reexec(struct lock_reload *r, const struct rea
     buf_printf(&text, "this host is outside the queue, so raftctl starts again with all of %s",
                r->path);
     buf_put_str(&text, news->warnings);
-    if (!answer_client(r, RELOAD_STARTS, &text) && !r->file_error[0]) { /* a repaired file needs no reload */
+    if (!answer_client(r, RELOAD_STARTS, &text) &&
+        !r->file_error[0]) { /* a repaired file needs no reload */
         reload_socket_resume(r->service->dir);
         return drop_reload(r);
     }
@@ -224,9 +225,10 @@ static enum reload_action request_reexec(struct lock_reload *r, const struct rea
     return RELOAD_LEAVE;
 }
 
-static enum reload_action handle_reader_result(struct lock_reload *r, const struct resource_context *c,
-                                      const struct reader_result *news, struct invocation *next,
-                                      struct buf *texts)
+static enum reload_action handle_reader_result(struct lock_reload *r,
+                                               const struct resource_context *c,
+                                               const struct reader_result *news,
+                                               struct invocation *next, struct buf *texts)
 {
     const bool is_asked = r->client >= 0 && news->number == r->number;
     const bool is_outside = c->supervisor->phase == PHASE_OUTSIDE;
@@ -249,7 +251,8 @@ static enum reload_action handle_reader_result(struct lock_reload *r, const stru
         return RELOAD_NOTHING;
     }
     const bool needs_start =
-        r->file_error[0] || (news->has_options && reload_list_changes(r->inv, next, KEY_FIXED, NULL));
+        r->file_error[0] ||
+        (news->has_options && reload_list_changes(r->inv, next, KEY_FIXED, NULL));
     if (news->why[0] || (needs_start && !is_outside)) {
         reject_reload(r, news, next, is_outside);
         return RELOAD_NOTHING;

@@ -8,7 +8,7 @@
 
 #include <poll.h>
 
-#include "supervisor/reader.h"
+#include "supervisor/lock_file_reader.h"
 #include "supervisor/service.h"
 
 enum { RELOAD_FDS = 2 };
@@ -19,7 +19,7 @@ struct reload_owner {
     void *arg;
 };
 
-struct lock_reload {              /* starts as all zeros */
+struct lock_reload {         /* starts as all zeros */
     struct service *service; /* NULL before reload_open() */
     struct invocation *inv;  /* the options in use */
     struct reload_owner owner;

@@ -136,7 +136,7 @@ static int await_start(const char *dir, uint64_t timeout_ms, struct ctl_error *e
 }
 
 static int request_reload(const char *dir, const char *name, uint64_t timeout_ms, char *answer,
-               struct ctl_error *e)
+                          struct ctl_error *e)
 {
     const int fd = open_socket(dir, false);
     const int code =

@@ -1,7 +1,8 @@
 /* reload_socket.h - how `lock --reload` reaches the raftctl of raftd-lock@NAME.
  *
  * A connection to the socket in the runtime directory is the request. The answer is one message:
- * a letter, and a sentence. After an upgrade, the two ends differ in their version. Threads: one. */
+ * a letter, and a sentence. After an upgrade, the two ends differ in their version. Threads:
+ * one. */
 #ifndef RAFTD_SUPERVISOR_RELOAD_SOCKET_H
 #define RAFTD_SUPERVISOR_RELOAD_SOCKET_H
 

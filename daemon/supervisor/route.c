@@ -18,7 +18,7 @@ enum { END_MS = 2000 }; /* for the runner to kill a call */
 /* ---- Calls ---- */
 
 static void handle_call_result(struct route *r, const struct resource_context *c,
-                 const struct attach_runner_report *report)
+                               const struct attach_runner_report *report)
 {
     const struct attach *a = &r->attach;
     const bool is_move = a->call == ATTACH_MOVE;

@@ -1,8 +1,8 @@
 /* service.h - `raftctl lock` as the unit raftd-lock@NAME: its status for systemd, and its record.
  *
- * The record is a command line in the runtime directory. It has what `lock --clean-up` needs to end the
- * resources and release the lock if raftctl was killed (U8), even if the file of the lock has changed.
- * Threads: one. */
+ * The record is a command line in the runtime directory. It has what `lock --clean-up` needs to end
+ * the resources and release the lock if raftctl was killed (U8), even if the file of the lock has
+ * changed. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_SERVICE_H
 #define RAFTD_SUPERVISOR_SERVICE_H
 

@@ -100,8 +100,8 @@ static bool is_assignment(const char *word)
     return word[strcspn(word, "=/ ")] == '=';
 }
 
-static void refuse(struct command_scan *s, const char *program, const char *verb, const char *reason,
-                   const char *remedy)
+static void refuse(struct command_scan *s, const char *program, const char *verb,
+                   const char *reason, const char *remedy)
 {
     if (!s->refusal.size) {
         buf_printf(&s->refusal,
@@ -140,7 +140,8 @@ static bool is_restart(struct command_scan *s, const char *verb, const char *ser
 
 /* Checks a client of a daemon, such as systemctl or docker, and refuses it if it starts work
  * outside raftctl. Returns true if the command is a request that ends at once. */
-static bool scan_client(struct command_scan *s, struct command_argv c, const struct daemon_client *client)
+static bool scan_client(struct command_scan *s, struct command_argv c,
+                        const struct daemon_client *client)
 {
     char *const *word = c.argv + 1;
     const char *last = NULL;
@@ -248,7 +249,8 @@ static bool scan_line(struct command_scan *s, const char *line, bool is_main)
         is_code = read_arguments(&step, argv);
         if (does_work(argv)) {
             is_request &= scan_command(
-                s, (struct command_argv){argv, is_main && (working == 1 || is_in("exec", argv[0]))});
+                s,
+                (struct command_argv){argv, is_main && (working == 1 || is_in("exec", argv[0]))});
         }
     }
     return is_request && working > 0;
@@ -295,7 +297,8 @@ static bool leaves_group(char *const *argv, char *const *command)
            (is_in("systemd-run", name) && find_option(argv, command, "", "--scope"));
 }
 
-static bool scan_wrapper(struct command_scan *s, struct command_argv c, const struct wrapper *wrapper)
+static bool scan_wrapper(struct command_scan *s, struct command_argv c,
+                         const struct wrapper *wrapper)
 {
     const char *name = name_of(*c.argv);
     char *const *command = skip_options(c.argv + 1, wrapper->letters);
@@ -312,8 +315,8 @@ static bool scan_wrapper(struct command_scan *s, struct command_argv c, const st
     if (!line && !*command) {
         return true;
     }
-    const bool is_request =
-        line ? scan_line(s, line, c.is_main) : scan_command(s, (struct command_argv){command, c.is_main});
+    const bool is_request = line ? scan_line(s, line, c.is_main)
+                                 : scan_command(s, (struct command_argv){command, c.is_main});
     if (is_request || !c.is_main) {
         return is_request;
     }
@@ -353,8 +356,8 @@ static bool scan_program(struct command_scan *s, struct command_argv c)
     if (strstr(*c.argv, "/etc/init.d/") == *c.argv) {
         static const struct daemon_client script = {"", "", "start", "", USE_A_UNIT, false};
 
-        return scan_client(s, (struct command_argv){(char *[]){*c.argv, c.argv[1], *c.argv, NULL}, true},
-                           &script);
+        return scan_client(
+            s, (struct command_argv){(char *[]){*c.argv, c.argv[1], *c.argv, NULL}, true}, &script);
     }
     if (is_in("ssh", name)) {
         scan_ssh(s, c);
@@ -389,8 +392,8 @@ int unsupervised_check(const struct invocation *inv, bool is_service, struct ctl
         return 0;
     }
     struct command_scan s = {.is_service = is_service,
-                     .may_kill = may_kill_others(),
-                     .has_systemd = access("/run/systemd/system", F_OK) == 0};
+                             .may_kill = may_kill_others(),
+                             .has_systemd = access("/run/systemd/system", F_OK) == 0};
     int code = 0;
 
     (void)scan_command(&s, (struct command_argv){inv->rest, true});

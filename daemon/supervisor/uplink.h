@@ -1,5 +1,5 @@
-/* uplink.h - the supervisor's connection to raftd: queries become requests, and replies become events.
- * No function waits. Threads: one. */
+/* uplink.h - the supervisor's connection to raftd: queries become requests, and replies become
+ * events. No function waits. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_UPLINK_H
 #define RAFTD_SUPERVISOR_UPLINK_H
 
@@ -7,7 +7,7 @@
 
 struct candidate_facts {
     struct blob *name, *value; /* borrowed; NULL if there is no lock */
-    uint32_t note_flags;       /* these three are for core/state/notes.h */
+    uint32_t note_flags;       /* these three are for core/state/status_record.h */
     uint64_t setup;
     const char *parts; /* borrowed; may be NULL */
 };

@@ -43,7 +43,7 @@ static void warn_of_old_gates(struct invocation *inv)
 /* Appends a warning if the option's value is suspicious. A script is checked as shell code, and any
  * other value of the file for a placeholder, because no shell expands it. */
 static void check_option_value(const struct invocation *inv, enum option_id id, bool is_for_systemd,
-                         struct buf *warning)
+                               struct buf *warning)
 {
     const struct script_use use = {ctl_options[id].script == SCRIPT_WITH_ARGUMENTS, is_for_systemd};
 

@@ -281,7 +281,8 @@ static void offer_for_host(const host *h)
     offer(TRIM, h->id, 0, r->commit > h->state.index && r->commit <= r->saved && !h->piece.type);
     offer(CRASH, h->id, 0, r->term);
     offer(WIPE, h->id, 0, r->term && role_in(&w.members, h) != RAFT_VOTER);
-    offer(HINT, h->id, r->leader_contact.leader, r->leader_contact.leader && r->gone_leader != r->leader_contact.leader);
+    offer(HINT, h->id, r->leader_contact.leader,
+          r->leader_contact.leader && r->gone_leader != r->leader_contact.leader);
     offer(RETIRE, h->id, 0, !r->retiring && !LEADS(h));
     offer(RELEASE, h->id, 0, r->claim_held_until);
     offer(WRITE, h->id, h->id, LEADS(h));

@@ -1,7 +1,8 @@
 /* explore.h - a search of all schedules of core/raft within small bounds, the shortest ones first.
  *
- * The cluster is that of the golden traces, and each step is a few of their commands. So each schedule
- * is a trace. A *start*, such as a timeout, a write or a crash, happens only while the network is
+ * The cluster is that of the golden traces, and each step is a few of their commands. So each
+ * schedule is a trace. A *start*, such as a timeout, a write or a crash, happens only while the
+ * network is
  * *quiet*: no message is under way, other than held ones. Each message can be lost. All else that
  * goes wrong costs a unit of its budget. A tick may be late, and all nodes have one clock.
  *

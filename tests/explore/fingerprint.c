@@ -1,8 +1,8 @@
 /* When two states count as one. Sequence numbers and measured durations differ on each path, so
  * they are left out. Without `timed`, so are nearly all times.
  *
- * Each byte of the core's structs counts, unless its field is listed here. So a new field can make a
- * search too large, which fails. It cannot hide states. */
+ * Each byte of the core's structs counts, unless its field is listed here. So a new field can
+ * make a search too large, which fails. It cannot hide states. */
 #include <string.h>
 
 #include "explore.h"
@@ -143,15 +143,17 @@ static uint64_t hash_times(const host *h)
 {
     const struct raft *r = h->raft;
 
-    return MIX(age(r->leader_contact.at, 2 * T), r->leader_contact.leader, r->gone_leader, until(r->refuse_until),
-               until(r->vote_until), until(LEADS(h) ? r->heartbeat_deadline : r->election_deadline),
-               until(r->claim_issued_until), until(r->claim_held_until), until(claims_allowed_from(r)),
+    return MIX(age(r->leader_contact.at, 2 * T), r->leader_contact.leader, r->gone_leader,
+               until(r->refuse_until), until(r->vote_until),
+               until(LEADS(h) ? r->heartbeat_deadline : r->election_deadline),
+               until(r->claim_issued_until), until(r->claim_held_until),
+               until(claims_allowed_from(r)),
                options[O_releases] ? MIX(until(r->claims_given.until), until(r->claims_before)) : 0,
                until(w.of[h->id].claim_until));
 }
 
-/* `idle` is for a host that awaits no answer. It leaves out what its next timeout or resend replaces.
- * The choice of a vote matters only if a request can come twice. */
+/* `idle` is for a host that awaits no answer. It leaves out what its next timeout or resend
+ * replaces. The choice of a vote matters only if a request can come twice. */
 static void hash_host(const host *h)
 {
     const struct raft *r = h->raft;

@@ -42,8 +42,8 @@ static void check_round_trip(const ProtobufCMessage *message)
 
     transcode_out(message, &text);
     rd_assert(transcode_size(message) == text.size);
-    rd_assert(
-        transcode_from_json(cursor_over(text.data, text.size), message->descriptor, 1, &again, &why) == 0);
+    rd_assert(transcode_from_json(cursor_over(text.data, text.size), message->descriptor, 1, &again,
+                                  &why) == 0);
     struct buf before = packed(message), after = packed(again.items[0]);
     rd_assert(key_compare(before.data, before.size, after.data, after.size) == 0);
     buf_done(&before);
@@ -67,7 +67,8 @@ static bool is_same(const struct token *t, const json_t *value)
                                         memcmp(t->text, json_string_value(value), t->size) == 0));
 }
 
-/* Of members with the same name, jansson keeps only the last. So only the last member is followed. */
+/* Of members with the same name, jansson keeps only the last. So only the last member is
+ * followed. */
 static void compare_values(const struct token *t, const json_t *value)
 {
     rd_assert(is_same(t, value));
@@ -89,7 +90,8 @@ static void compare_values(const struct token *t, const json_t *value)
 static void check_scanner(const char *text, size_t size)
 {
     struct pool pool = {0};
-    struct json_scan s = {.text = cursor_over(text, size), .pool = &pool, .values_left = UINT32_MAX};
+    struct json_scan s = {
+        .text = cursor_over(text, size), .pool = &pool, .values_left = UINT32_MAX};
     bool is_valid = scan_value(&s) == 0 && !scan_has_more(&s);
     json_error_t error;
     json_t *value = json_loadb(text, size, JSON_DECODE_ANY, &error);

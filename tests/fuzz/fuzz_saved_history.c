@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/crc.h"
-#include "core/state/saved.h"
+#include "core/state/saved_history.h"
 #include "core/state/watch.h"
 #include "load_rows.h"
 #include "target.h"
@@ -60,7 +60,8 @@ static struct state *state_after(uint64_t entries, struct state_rows *rows)
     return s;
 }
 
-/* What a node has before it loads its history: the rows of a checkpoint, and perhaps its summary. */
+/* What a node has before it loads its history: the rows of a checkpoint, and perhaps its
+ * summary. */
 static struct state *restarted(const struct state *old, struct state_rows *rows, bool has_summary)
 {
     struct state *s = state_new();

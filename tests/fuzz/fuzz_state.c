@@ -273,7 +273,8 @@ static void apply(struct world *w, const void *data, size_t size)
     check_result(w, &r, revision + (level == 1 && state_level(w->state) > 1));
     rd_assert((r.code == 0 && !r.repeated) || bytes == state_bytes(w->state));
     rd_assert(state_digest(w->state) == state_digest(w->twin));
-    if (state_command_decode(data, size, &c) == 0 && state_find_result(w->state, &c.request, &other)) {
+    if (state_command_decode(data, size, &c) == 0 &&
+        state_find_result(w->state, &c.request, &other)) {
         other.repeated = r.repeated;
         same_result(&r, &other);
     }

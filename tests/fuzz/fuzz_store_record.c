@@ -196,7 +196,7 @@ static const struct {
 } records[RECORDS] = {
     [IDENTITY] = {STORE_NAME_FMT, try_identity}, [HARD] = {STORE_NAME_HARD, try_hard},
     [BOOT] = {STORE_NAME_BOOT, try_boot},        [BASE] = {STORE_NAME_BASE, try_base},
-    [MARK] = {STORE_NAME_APPLIED, try_mark},        [ENTRY] = {NULL, NULL},
+    [MARK] = {STORE_NAME_APPLIED, try_mark},     [ENTRY] = {NULL, NULL},
 };
 
 static void make_sum_right(const char *name, raft_index index, uint8_t *record, size_t size)

@@ -27,7 +27,8 @@ static void check_leases(struct sim *s, struct sim_host *h, const struct raft_vi
 }
 
 /* A lease counts from a message that this node has sent as the leader of its term. A lease without
- * that basis rarely meets the next leader, because a lease for reads is shorter than most elections. */
+ * that basis rarely meets the next leader, because a lease for reads is shorter than most
+ * elections. */
 static void check_basis(struct sim *s, struct sim_host *h, const struct raft_view *v)
 {
     const mono_ms now = host_clock(s, h), basis = now - raft_quorum_age(node_raft(h->node), now);

@@ -390,9 +390,9 @@ void client_answer(struct sim *s, struct sim_host *h, const struct node_answer *
     struct sim_op *op = &s->ops[a->token - 1];
 
     sim_trace(s, h, "answers operation %llu: %s %s", (unsigned long long)a->token - 1,
-              a->is_progress   ? "goes on"
-              : a->code ? err_name(a->code)
-                        : "done",
+              a->is_progress ? "goes on"
+              : a->code      ? err_name(a->code)
+                             : "done",
               a->message);
     if (op->answered || op->host != h->id - 1 || op->life != h->life) {
         sim_breaks(s, h, 16, "operation %llu is answered twice, or by a stranger",

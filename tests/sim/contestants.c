@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/err.h"
-#include "core/call/contestant.h"
+#include "core/call/lock_candidate.h"
 #include "core/etcd/etcd.h"
 #include "core/native/native.h"
 
@@ -130,8 +130,8 @@ void contestant_check_call(struct sim *s, struct attempt *a)
     }
 }
 
-/* A node that stops or was removed cannot clean up. A grant that got no answer may be committed after
- * its revocation. */
+/* A node that stops or was removed cannot clean up. A grant that got no answer may be committed
+ * after its revocation. */
 void contestant_check_end(struct sim *s, const struct attempt *a)
 {
     if (a->entry == SIM_NEVER || a->may_stay || a->host->retiring || a->code == -RD_EREMOVED) {

@@ -3,7 +3,7 @@
 #include "copies.h"
 
 #include "base/err.h"
-#include "core/state/notes.h"
+#include "core/state/status_record.h"
 #include "truth.h"
 
 typedef unsigned long long ull;

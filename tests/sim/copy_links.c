@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "core/state/notes.h"
+#include "core/state/status_record.h"
 #include "truth.h"
 
 void copy_wake(struct copy *c, sim_us at)
@@ -147,7 +147,8 @@ static void mind_application(struct copy *c)
     host_end(c->sim, h);
 }
 
-/* The claim for an exec with a name. During a hand-over, only a holder gets one, and has to stop. */
+/* The claim for an exec with a name. During a hand-over, only a holder gets one, and has to
+ * stop. */
 static void limit_claim(struct copy *c, const struct query *q, struct node_public *p,
                         struct query_answer *a)
 {
@@ -310,7 +311,8 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
         return;
     }
     struct admin_request r = {
-        .key = op == NATIVE_REVOKE && !q->only_if_revision ? NULL : blob_copy(c->name, strlen(c->name)),
+        .key = op == NATIVE_REVOKE && !q->only_if_revision ? NULL
+                                                           : blob_copy(c->name, strlen(c->name)),
         .value = blob_copy("v", 1),
         .lease = q->lease,
         .ttl_ms = q->ttl_ms,
@@ -320,7 +322,8 @@ static void call_raftd(struct copy *c, enum native_op op, const struct query *q,
                      : op == NATIVE_MOVE ? h->id
                                          : c->preferred,
         .record_flags = c->note_flags | (q->has_paused ? CANDIDATE_PAUSED : 0U) |
-                      (q->is_check_failing ? CANDIDATE_UNCONFIRMED : 0U) | (q->is_proven ? CANDIDATE_PROVEN : 0U),
+                        (q->is_check_failing ? CANDIDATE_UNCONFIRMED : 0U) |
+                        (q->is_proven ? CANDIDATE_PROVEN : 0U),
         .yields = true,
         .runs = q->runs};
     if (c->program) {

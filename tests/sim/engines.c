@@ -4,7 +4,7 @@
 #include "outage.h"
 
 #include "base/check.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 static struct attempt *attempt_of(const struct sim_host *h, uint64_t token)
 {
@@ -97,8 +97,8 @@ static enum sim_op_kind kind_of_write(const struct attempt *a, const struct stat
     return a->resigns ? SIM_OP_RESIGN : a->is_over ? SIM_OP_LEAVE : SIM_OP_GIVE_UP;
 }
 
-/* The model finds the number of the operation in the first compare, and in each value. It has none of
- * the internal keys: an outage tests them. */
+/* The model finds the number of the operation in the first compare, and in each value. It has
+ * none of the internal keys: an outage tests them. */
 static void mark(struct sim *s, struct attempt *a)
 {
     static struct state_txn txn;

@@ -154,7 +154,8 @@ static void restore(struct sim *s)
                                   .term = term_by_clock(s),
                                   .membership_index = o->backup_index,
                                   .membership = membership_encode(m)};
-    continue_with(s, h->store, states_replay(&o->backup, at.index), (struct state_position){.at = at});
+    continue_with(s, h->store, states_replay(&o->backup, at.index),
+                  (struct state_position){.at = at});
     mem_free(m);
 }
 

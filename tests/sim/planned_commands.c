@@ -1,5 +1,5 @@
-/* `raftctl maintain` and `undrain`, as in raftctl/maintain. Each function runs until the command has
- * to wait, and names the one that goes on. */
+/* `raftctl maintain` and `undrain`, as in raftctl/maintain. Each function runs until the command
+ * has to wait, and names the one that goes on. */
 #include "operator.h"
 #include "planned.h"
 

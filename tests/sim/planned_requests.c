@@ -127,7 +127,7 @@ void request_drained(struct site *site, bool is_drained)
     host_end(site->sim, site->host);
 }
 
-/* ---- The view, as in raftd/show/view.c and client/cluster_view.c ---- */
+/* ---- The view, as in raftd/show/collect.c and client/cluster_view.c ---- */
 
 static const struct raft_membership *shown(const struct site *site)
 {
@@ -177,7 +177,8 @@ void request_view(const struct site *site, struct cluster_view *out)
         out->members[i] = member_of(n, &health, &m->members[i]);
         for (uint32_t to = 0; to < out->count; to++) {
             out->members[i].cannot_reach |=
-                (uint32_t)mesh_lacks_link(&links.mesh, MESH_LASTING, m->members[i].id, m->members[to].id)
+                (uint32_t)mesh_lacks_link(&links.mesh, MESH_LASTING, m->members[i].id,
+                                          m->members[to].id)
                 << to;
         }
     }

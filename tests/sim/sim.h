@@ -110,10 +110,10 @@ enum sim_crash { /* the place in a turn where the next crash comes */
 struct sim_rows { /* the state's rows in it */
     struct sim_row *items;
     uint32_t count, capacity;
-    struct state_position mark;    /* index 0: nothing was checkpointed */
-    struct blob *summary;     /* of the last checkpoint; NULL: none */
-    struct state_rows staged; /* the parts of a snapshot */
-    struct blob *history;     /* that a stop has saved; NULL: none. It has these revisions: */
+    struct state_position mark; /* index 0: nothing was checkpointed */
+    struct blob *summary;       /* of the last checkpoint; NULL: none */
+    struct state_rows staged;   /* the parts of a snapshot */
+    struct blob *history;       /* that a stop has saved; NULL: none. It has these revisions: */
     uint64_t oldest, newest, rebuilt;
 };
 

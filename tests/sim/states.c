@@ -131,9 +131,9 @@ void states_turn(struct sim *s, struct sim_host *h)
     h->checkpoint = node_checkpoint_take(h->node);
     sim_trace(s, h, "checkpoints its state as of %llu%s",
               (unsigned long long)h->checkpoint->position.at.index,
-              h->checkpoint->is_staged        ? ", a part of a snapshot"
+              h->checkpoint->is_staged            ? ", a part of a snapshot"
               : h->checkpoint->position.installed ? ", a snapshot"
-                                              : "");
+                                                  : "");
     sim_us took = sim_range(s, s->knobs.disk_min, 4 * s->knobs.disk_max);
     if (h->checkpoint->position.installed && sim_chance(s, s->knobs.install_slow)) {
         took = sim_range(s, took, sim_timeouts(s, 5)); /* long enough for an election meanwhile */

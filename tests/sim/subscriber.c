@@ -1,6 +1,6 @@
-/* A client of etcd's watches in an outage, with the habits of Go: invariant 22. It has several watches
- * of the same keys on one stream, asks for progress, and resumes on any host. It acts only within
- * turns that happen anyway, and has its own dice. */
+/* A client of etcd's watches in an outage, with the habits of Go: invariant 22. It has several
+ * watches of the same keys on one stream, asks for progress, and resumes on any host. It acts only
+ * within turns that happen anyway, and has its own dice. */
 #include "outage.h"
 
 #include "core/etcd/etcd.h"

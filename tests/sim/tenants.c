@@ -1,7 +1,7 @@
 /* The clients in an outage, and what they may be told: invariants 28 and 29. They follow the rules
  * of docs/api.md. But some work until the last moment after a refusal, and go on renewing. */
 #include "base/minmax.h"
-#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_queue.h"
 #include "outage.h"
 
 #include <stdio.h>

@@ -1,14 +1,14 @@
 /* truth.h - a simulation of its own, which holds the list of problems against the clients of two
  * services: invariant 38.
  *
- * All settings are the defaults of the product, because the rule counts in seconds. A sidecar is one
- * of applications.c. Each other copy runs the product's supervisor (copies.h) and its plan of
+ * All settings are the defaults of the product, because the rule counts in seconds. A sidecar is
+ * one of applications.c. Each other copy runs the product's supervisor (copies.h) and its plan of
  * checks. Times are true times. */
 #ifndef RAFTD_TESTS_SIM_TRUTH_H
 #define RAFTD_TESTS_SIM_TRUTH_H
 
 #include "copies.h"
-#include "core/survey/survey.h"
+#include "core/survey/problem_scan.h"
 #include "supervisor/rules/check_plan.h"
 
 enum { TRUTH_SERVICES = 2, TRUTH_HOSTS_MAX = 5 };
@@ -71,7 +71,7 @@ struct witness { /* what one member says */
     uint64_t life;
     struct problem_scan survey;
     struct scan_result seen; /* at its last look */
-    uint64_t traced;           /* a hash of the last list in the trace */
+    uint64_t traced;         /* a hash of the last list in the trace */
     sim_us started_at, looks_at;
     sim_us unled_at; /* the last moment at which it may have lacked a usable leader */
 };
@@ -81,7 +81,7 @@ struct truth {
     struct service services[TRUTH_SERVICES];
     struct witness witnesses[TRUTH_HOSTS_MAX];
     struct application_list listed_locks; /* [cluster] locks */
-    struct lock_scan locks;             /* only during a look */
+    struct lock_scan locks;               /* only during a look */
     uint32_t faulty;                      /* a bit for each host that is dead or cut off */
     sim_us faulty_at;                     /* the last moment at which a host was faulty */
     raft_term term;                       /* of the last leader */

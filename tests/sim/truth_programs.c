@@ -1,12 +1,13 @@
-/* The programs of the services in truth.h, and their checks. A copy has two resources. The first one
- * watches the program, as supervisor/check.c and the unit manager do. The second one is the program. */
+/* The programs of the services in truth.h, and their checks. A copy has two resources. The first
+ * one watches the program, as supervisor/check.c and the unit manager do. The second one is the
+ * program. */
 #include "truth.h"
 
 #include <string.h>
 
 #include "base/err.h"
 #include "core/node/locks/lock_end.h"
-#include "core/state/notes.h"
+#include "core/state/status_record.h"
 
 enum { WATCHER, PROGRAM, RESOURCES };
 enum {
@@ -44,8 +45,8 @@ void program_install(struct service *v, struct sim_host *h)
     p->copy = copy_add(v->sim, h, way->kind);
     p->copy->program = p;
     p->copy->name = v->name;
-    p->copy->note_flags =
-        CANDIDATE_ABILITIES | (way->has_file ? CANDIDATE_SERVICE : 0U) | (way->has_check ? CANDIDATE_STARTS : 0U);
+    p->copy->note_flags = CANDIDATE_ABILITIES | (way->has_file ? CANDIDATE_SERVICE : 0U) |
+                          (way->has_check ? CANDIDATE_STARTS : 0U);
 }
 
 /* ---- What its clients see ---- */
@@ -183,11 +184,11 @@ void program_begin_turn(struct program *p)
     } else if (p->condition == CONDITION_STOPPED) {
         c->parts[PROGRAM].ends_at = mono_earlier(c->parts[PROGRAM].ends_at, now_of(p));
     } else if (c->supervisor.phase <= PHASE_WAITING) {
-        copy_tell(c,
-                  &(struct supervisor_event){.type = EVENT_FITNESS,
-                                             .check_error = is_checked && !works(p) ? "it fails" : NULL,
-                                             .has_passed = is_checked && works(p),
-                                             .has_failed = is_checked && !works(p)});
+        copy_tell(c, &(struct supervisor_event){.type = EVENT_FITNESS,
+                                                .check_error =
+                                                    is_checked && !works(p) ? "it fails" : NULL,
+                                                .has_passed = is_checked && works(p),
+                                                .has_failed = is_checked && !works(p)});
     } else if (!p->service->way->stays && now_of(p) >= p->dies_at && program_is_active(p)) {
         c->parts[PROGRAM].ends_at = now_of(p);
     }
@@ -337,8 +338,9 @@ void program_fill(const struct program *p, const struct query *q, struct admin_r
     r->facts = facts_of(p, q);
     r->reason = q->type == QUERY_REMOVE_LEASE ? reasons[q->ending] : 0;
     r->record_flags |= (q->stops ? CANDIDATE_STOPPING : 0U) | (q->is_tried ? CANDIDATE_TRIED : 0U) |
-                     (q->is_failing ? CANDIDATE_FAILING : 0U) | (q->has_failed ? CANDIDATE_FAILED : 0U) |
-                     (q->has_failed_check ? CANDIDATE_CHECK_FAILED : 0U);
+                       (q->is_failing ? CANDIDATE_FAILING : 0U) |
+                       (q->has_failed ? CANDIDATE_FAILED : 0U) |
+                       (q->has_failed_check ? CANDIDATE_CHECK_FAILED : 0U);
     if (q->type != QUERY_ENTER_LOCK) {
         blob_unref(r->value);
         r->value = q->why && q->why[0] ? blob_copy(q->why, strlen(q->why)) : NULL;

@@ -1,5 +1,5 @@
-/* Invariant 38. Each member takes a look twice a second, as raftd does. Ten times a second, the list
- * of its last look is held against what the clients see. */
+/* Invariant 38. Each member takes a look twice a second, as raftd does. Ten times a second, the
+ * list of its last look is held against what the clients see. */
 #include "truth.h"
 
 #include <string.h>
@@ -39,7 +39,8 @@ static bool is_not_stopped(const struct program *p)
            (!is_unkept(p) || p->copy->life == p->host->life);
 }
 
-/* Returns true if the instance has used up its --check-start. Its next check has yet to find that. */
+/* Returns true if the instance has used up its --check-start. Its next check has yet to find
+ * that. */
 static bool is_overdue(const struct program *p)
 {
     return p->service->way->has_check && program_is_active(p) && !p->plan.has_passed &&
@@ -126,8 +127,9 @@ void verdict_note_fault(struct truth *t)
     }
 }
 
-/* After a hand-over that raftd has made by itself, an application does not get its --check-start. Its
- * limit depends on its earlier starts, so a critical problem is allowed then, but not demanded. */
+/* After a hand-over that raftd has made by itself, an application does not get its --check-start.
+ * Its limit depends on its earlier starts, so a critical problem is allowed then, but not
+ * demanded. */
 static void observe_moves(struct truth *t)
 {
     for (const struct sim_host *h = t->sim->hosts; h < t->sim->hosts + t->sim->knobs.hosts; h++) {
@@ -191,12 +193,12 @@ static void look(struct truth *t, struct sim_host *h, struct witness *w)
     }
     w->looks_at = s->now + LOOK_US;
     const struct scan_input in = {.now = host_clock(s, h),
-                                    .wall_ms = SIM_EPOCH_MS + s->now / 1000,
-                                    .listed = &t->listed_locks,
-                                    .locks = &t->locks,
-                                    .disk = PEER_DISK_OK,
-                                    .free_bytes = HEALTH_UNKNOWN,
-                                    .reserve_bytes = HEALTH_UNKNOWN};
+                                  .wall_ms = SIM_EPOCH_MS + s->now / 1000,
+                                  .listed = &t->listed_locks,
+                                  .locks = &t->locks,
+                                  .disk = PEER_DISK_OK,
+                                  .free_bytes = HEALTH_UNKNOWN,
+                                  .reserve_bytes = HEALTH_UNKNOWN};
     struct buf line = BUF_INIT;
 
     lock_scan_all(h->node, in.now, in.wall_ms, &t->locks);

@@ -319,12 +319,13 @@ static void open_on(struct sim *s, struct sim_watcher *w, struct sim_host *h)
     const uint8_t *key = (const uint8_t *)w->prefix;
     uint16_t size = (uint16_t)strlen(w->prefix);
     uint8_t end[STATE_KEY_MAX];
-    const struct watch_options wish = {.span = size == 2 ? (struct span){.key = key, .key_size = size}
-                                                      : span_of_prefix(key, size, end),
-                                    .start = w->resume,
-                                    .no_puts = w->no_puts,
-                                    .no_deletes = w->no_deletes,
-                                    .token = (uint64_t)(w - s->watchers)};
+    const struct watch_options wish = {.span = size == 2
+                                                   ? (struct span){.key = key, .key_size = size}
+                                                   : span_of_prefix(key, size, end),
+                                       .start = w->resume,
+                                       .no_puts = w->no_puts,
+                                       .no_deletes = w->no_deletes,
+                                       .token = (uint64_t)(w - s->watchers)};
 
     w->host = h;
     w->watch = watch_open(state_watches(node_state(h->node)), &wish);

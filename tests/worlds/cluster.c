@@ -73,10 +73,10 @@ struct node_peer *known_find(const struct node *n, raft_id id)
 static void hand_over(struct node *n, raft_id to, enum handover_reason reason)
 {
     static const char *const motives[HANDOVER_REASONS] = {[HANDOVER_REASON_ABSENT] = "absent",
-                                                 [HANDOVER_REASON_STOPPED] = "stopped",
-                                                 [HANDOVER_REASON_FAILED] = "failed",
-                                                 [HANDOVER_REASON_DRAINED] = "drained",
-                                                 [HANDOVER_REASON_PRIORITY] = "priority"};
+                                                          [HANDOVER_REASON_STOPPED] = "stopped",
+                                                          [HANDOVER_REASON_FAILED] = "failed",
+                                                          [HANDOVER_REASON_DRAINED] = "drained",
+                                                          [HANDOVER_REASON_PRIORITY] = "priority"};
     bool stops = false;
 
     n->handover.current =
@@ -150,8 +150,8 @@ static void lead(void)
     auto_handover_turn(n);
 }
 
-/* The winner has the rows of the last report. Then the followers tell theirs one after the other, and
- * it decides after each. */
+/* The winner has the rows of the last report. Then the followers tell theirs one after the other,
+ * and it decides after each. */
 static void elect(uint32_t leader)
 {
     const raft_term term = cores[leader].view.term + 1;

@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/err.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 #include "core/state/walk.h"
 
 bool user_is_confined(const struct user *user)

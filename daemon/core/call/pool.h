@@ -1,4 +1,5 @@
-/* pool.h - memory for the parts of a message, which is freed all at once. Threads: that of its cache. */
+/* pool.h - memory for the parts of a message, which is freed all at once. Threads: that of its
+ * cache. */
 #ifndef RAFTD_CORE_CALL_POOL_H
 #define RAFTD_CORE_CALL_POOL_H
 

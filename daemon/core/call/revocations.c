@@ -6,7 +6,7 @@
 #include "core/call/calls.h"
 #include "core/call/skip.h"
 #include "core/node/locks/lock_end.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 enum { AGAIN_MS = 50 };
 
@@ -26,7 +26,8 @@ static bool record_lock_name(void *call, const struct state_kv *kv)
     if (prefix_size && prefix_size <= sizeof w->revocation.name + 1) {
         w->revocation.name_size = (uint16_t)(prefix_size - 1);
         memcpy(w->revocation.name, kv->key, w->revocation.name_size);
-        w->revocation.held = !state_candidate_before(call_state(call), kv->key, kv->key_size, &ahead);
+        w->revocation.held =
+            !state_candidate_before(call_state(call), kv->key, kv->key_size, &ahead);
     }
     return !w->revocation.held && ++w->keys < STATE_DELETES_MAX;
 }
@@ -66,7 +67,8 @@ static void answered(struct call *call)
 static struct lease_binding *examine(struct call *call)
 {
     struct revocation_state *w = call->own;
-    struct lease_binding *binding = bindings_find(&call->calls->bindings, call_state(call), call->lease);
+    struct lease_binding *binding =
+        bindings_find(&call->calls->bindings, call_state(call), call->lease);
 
     if (!binding || binding->granted != w->granted || may_be_in_use(call)) {
         call_reply(call, NULL);

@@ -1,4 +1,5 @@
-/* revocations.h - revokes the leases of an owner that has ended. Pure. Threads: that of the node. */
+/* revocations.h - revokes the leases of an owner that has ended. Pure. Threads: that of the
+ * node. */
 #ifndef RAFTD_CORE_CALL_REVOCATIONS_H
 #define RAFTD_CORE_CALL_REVOCATIONS_H
 
@@ -17,6 +18,7 @@ typedef void revocation_cb(struct lease_owner *owner, const struct revocation *d
 /* Starts to revoke the leases that are bound to an owner that has ended. Call it after
  * calls_begin(), in each turn while the owner has bindings. A failed revocation is retried for one
  * TTL. `revoked` is not called if the lease has ended in another way. */
-void revocations_start(struct frontend *frontend, struct lease_owner *owner, revocation_cb *revoked);
+void revocations_start(struct frontend *frontend, struct lease_owner *owner,
+                       revocation_cb *revoked);
 
 #endif

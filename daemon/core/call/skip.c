@@ -1,15 +1,16 @@
 #include "core/call/skip.h"
 
-#include "core/node/locks/contest.h"
-#include "core/state/notes.h"
-#include "core/state/own.h"
+#include "core/node/locks/lock_queue.h"
+#include "core/state/internal_keys.h"
+#include "core/state/status_record.h"
 
 void skip_read_waiting(const struct call *call, struct lock_waiters *queue)
 {
     struct state_kv next = queue->holder;
 
     queue->count = 0;
-    while ((queue->has_more = state_candidate_after(call_state(call), next.key, next.key_size, &next)) &&
+    while ((queue->has_more =
+                state_candidate_after(call_state(call), next.key, next.key_size, &next)) &&
            queue->count < LOCK_WAITING_MAX) {
         queue->waiting[queue->count++] = next;
     }
@@ -74,7 +75,8 @@ struct blob *skip_differing(const struct call *call, struct cursor name)
     if (candidate_flags_find(state, queue.holder.lease).is_asked) {
         return NULL;
     }
-    const struct state_op asked = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_ASKED, queue.holder.lease, &key);
+    const struct state_op asked =
+        candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_ASKED, queue.holder.lease, &key);
     skip_read_waiting(call, &queue);
     skip_begin(&queue, &txn);
     txn.compares[txn.compares_count++] = (struct state_compare){
@@ -101,7 +103,8 @@ void skip_catch_up(struct call *call, call_step *next)
     bool may_lag = call->calls->leaderless_since != 0;
 
     for (uint32_t i = 0; i < facts.health.count; i++) {
-        may_lag = may_lag || node_link_just_dropped(facts.node, facts.health.members[i].id, facts.now);
+        may_lag =
+            may_lag || node_link_just_dropped(facts.node, facts.health.members[i].id, facts.now);
     }
     if (may_read && may_lag) {
         call_ask(call, ASK_READ, mono_earlier(limit, call_deadline(call)), next);
@@ -116,8 +119,8 @@ void skip_catch_up(struct call *call, call_step *next)
 static bool is_unavailable(const struct call *call, struct standby_facts *facts,
                            const struct state_kv *candidate)
 {
-    return skip_is_allowed(call, candidate) && standby_obstacles(facts, candidate, 0) &
-                                                    (STANDBY_UNAVAILABLE | STANDBY_MEMBER_UNLINKED);
+    return skip_is_allowed(call, candidate) &&
+           standby_obstacles(facts, candidate, 0) & (STANDBY_UNAVAILABLE | STANDBY_MEMBER_UNLINKED);
 }
 
 /* Returns a transaction that skips the unavailable candidates directly behind the call's holder, or
@@ -125,7 +128,8 @@ static bool is_unavailable(const struct call *call, struct standby_facts *facts,
  * its TTL. */
 static struct blob *unavailable_txn(const struct call *call, struct cursor name)
 {
-    struct lock_waiters queue = {.holder = state_lock_queue(call_state(call), name.data, name.left).first};
+    struct lock_waiters queue = {
+        .holder = state_lock_queue(call_state(call), name.data, name.left).first};
     struct standby_facts facts = call_standby_facts(call);
     struct state_txn txn;
 

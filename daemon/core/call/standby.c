@@ -1,7 +1,7 @@
 #include "core/call/standby.h"
 
-#include "core/state/notes.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
+#include "core/state/status_record.h"
 
 struct standby_facts standby_facts_of(const struct node *node, mono_ms now)
 {

@@ -27,7 +27,7 @@ static bool is_usable_url(const char *url, bool is_on_this_host)
 }
 
 static Etcd__Member *member_message(struct call *call, const struct raft_member *member,
-                              const struct peer_hello *own)
+                                    const struct peer_hello *own)
 {
     const struct node *node = call->calls->config.node;
     const struct peer_hello *hello =
@@ -59,7 +59,8 @@ static void reply_members(struct call *call)
     answer.header = etcd_header(call, 0);
     answer.members = pool_list(&call->calls->scratch, m->members_count);
     for (; answer.n_members < m->members_count; answer.n_members++) {
-        answer.members[answer.n_members] = member_message(call, &m->members[answer.n_members], &own);
+        answer.members[answer.n_members] =
+            member_message(call, &m->members[answer.n_members], &own);
     }
     etcd_reply(call, &answer.base);
 }

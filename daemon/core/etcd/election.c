@@ -1,7 +1,7 @@
 /* Calls for elections and locks. */
 #include "base/crc.h"
 #include "base/err.h"
-#include "core/call/contestant.h"
+#include "core/call/lock_candidate.h"
 #include "core/etcd/compile.h"
 #include "core/etcd/handlers.h"
 
@@ -171,8 +171,9 @@ void etcd_leader(struct call *call)
     }
 }
 
-struct observer {         /* stored in call->own */
-    uint64_t fence, holder_hash; /* fencing token and hash of the holder in the last message; 0 if none */
+struct observer { /* stored in call->own */
+    uint64_t fence,
+        holder_hash; /* fencing token and hash of the holder in the last message; 0 if none */
 };
 
 static void follow(struct call *call);

@@ -37,7 +37,7 @@ call_step etcd_members, etcd_status, etcd_reply_noop, etcd_auth_status,
 call_step etcd_move_leader;
 call_step etcd_check_health, etcd_watch_health; /* health.c */
 
-/* away.c: these functions decide how long a client may wait at a node that cannot serve
+/* redirect.c: these functions decide how long a client may wait at a node that cannot serve
  * call->lease. */
 mono_ms etcd_leader_wait_deadline(const struct call *call);
 bool etcd_turns_renewal_away(struct call *call); /* true if it has taken over the call */

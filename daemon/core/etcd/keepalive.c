@@ -8,13 +8,14 @@
 /* The most parts of one stream, and of all streams of a front end. A stream may always have one. */
 enum { STREAM_PARTS_MAX = 1024, FRONTEND_PARTS_MAX = 2048 };
 
-struct keepalive_renewal { /* for a request and its repeats; allocated in the pool of the last one */
+struct
+    keepalive_renewal { /* for a request and its repeats; allocated in the pool of the last one */
     STAILQ_ENTRY(keepalive_renewal) link;
     struct call *stream;
     struct call *part;              /* NULL after the part has ended */
     const struct call_input *input; /* the last of its requests */
     uint32_t requests;              /* the number that have not been answered yet */
-    mono_ms arrived_at;                   /* when the first request arrived */
+    mono_ms arrived_at;             /* when the first request arrived */
     uint64_t ttl_s;
     mono_ms answered_at;
     bool is_denied;
@@ -75,7 +76,8 @@ static void start_part(struct keepalive_renewal *r)
     const struct call *stream = r->stream;
     struct call *part = r->part = call_new(stream->frontend, &method, &sink, r);
 
-    *(struct keepalive_renewal **)call_alloc_state(part, sizeof(struct keepalive_renewal *), part_done) = r;
+    *(struct keepalive_renewal **)call_alloc_state(part, sizeof(struct keepalive_renewal *),
+                                                   part_done) = r;
     part->frontend->parts++;
     part->began = r->arrived_at;
     part->user = stream->user;
@@ -107,7 +109,8 @@ static bool may_start(const struct call *call, const struct keepalive_stream *s)
  * The Go client repeats a request every 500 ms until it has an answer, so a slow node would
  * otherwise get ten times the work. The renewal begins only after all of these requests have
  * arrived. */
-static struct keepalive_renewal *take_with_repeats(const struct call *call, struct keepalive_stream *s)
+static struct keepalive_renewal *take_with_repeats(const struct call *call,
+                                                   struct keepalive_stream *s)
 {
     struct call_input *next = s->count ? STAILQ_NEXT(s->newest, link) : STAILQ_FIRST(&call->inputs);
     const struct call_input *first = next;
@@ -120,7 +123,8 @@ static struct keepalive_renewal *take_with_repeats(const struct call *call, stru
     } while (next && lease_of(next) == lease_of(first));
     s->count += requests;
     struct keepalive_renewal *r = pool_alloc(&s->newest->pool, sizeof *r);
-    *r = (struct keepalive_renewal){.input = s->newest, .requests = requests, .arrived_at = first->received_at};
+    *r = (struct keepalive_renewal){
+        .input = s->newest, .requests = requests, .arrived_at = first->received_at};
     return r;
 }
 

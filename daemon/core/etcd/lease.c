@@ -88,8 +88,8 @@ static void ask_leader(struct call *call, enum call_ask what, call_step *next)
     call_ask(call, what, mono_earlier(ends, call_deadline(call)), next);
 }
 
-/* Returns true if the leader has answered the request of ask_leader(). Otherwise it asks again while there
- * is time, or fails the call, and returns false. */
+/* Returns true if the leader has answered the request of ask_leader(). Otherwise it asks again
+ * while there is time, or fails the call, and returns false. */
 static bool is_answered(struct call *call, enum call_ask what, call_step *next)
 {
     const struct calls *calls = call->calls;

@@ -24,8 +24,8 @@ struct watch_stream { /* stored in call->own */
      * reached it are parked. So steady writes do not delay the answer. */
     uint64_t ceiling;
     struct watcher_queue parked;
-    bool handled_request;    /* the last step has handled a request */
-    bool has_new_watch; /* a watch had no start revision, so the client is not resuming */
+    bool handled_request; /* the last step has handled a request */
+    bool has_new_watch;   /* a watch had no start revision, so the client is not resuming */
     mono_ms leaves_at;
     mono_ms notices_at;
 };
@@ -75,7 +75,8 @@ static void add_event(struct event_batch *b, const struct watcher *w, struct wat
 
 /* Returns true if the batch of events is ready to be sent. In JSON, two revisions never share a
  * message, because LavinMQ reads only the first event. */
-static bool is_complete(const struct call *call, const struct watcher *w, const struct event_batch *b)
+static bool is_complete(const struct call *call, const struct watcher *w,
+                        const struct event_batch *b)
 {
     bool is_full = b->size > MESSAGE_BYTES;
 
@@ -415,7 +416,8 @@ static void sleep_or_end(struct call *call, const struct watch_stream *s)
     if (RB_EMPTY(&s->all.ids) && !call->expects_more) {
         call_reply(call, NULL);
     } else {
-        call_sleep(call, s->has_pending_progress ? call->calls->now + EARLY_AGAIN_MS : s->notices_at,
+        call_sleep(call,
+                   s->has_pending_progress ? call->calls->now + EARLY_AGAIN_MS : s->notices_at,
                    serve);
     }
 }

@@ -88,8 +88,8 @@ static uint32_t free_place(struct watchers *all)
 struct watcher *watchers_open(struct watchers *all, const struct call *call, int64_t id,
                               struct watch_options options, bool is_for_lock)
 {
-    struct stream_slot slot =
-        call_stream_slot(call, (uint8_t)(1 + (options.span.key_size + options.span.end_size) / SLOT_BYTES));
+    struct stream_slot slot = call_stream_slot(
+        call, (uint8_t)(1 + (options.span.key_size + options.span.end_size) / SLOT_BYTES));
 
     if (!stream_slots_take(all->slots, &slot, is_for_lock)) {
         return NULL;
@@ -98,7 +98,8 @@ struct watcher *watchers_open(struct watchers *all, const struct call *call, int
     options.token = call->token + place;
     struct watch *open = watch_open(state_watches(call_state(call)), &options);
     struct watcher *w = mem_alloc(sizeof *w);
-    *w = (struct watcher){.open = open, .id = id ? id : free_id(all), .token_offset = place, .slot = slot};
+    *w = (struct watcher){
+        .open = open, .id = id ? id : free_id(all), .token_offset = place, .slot = slot};
     all->count++;
     RB_INSERT(watcher_ids, &all->ids, w);
     RB_INSERT(watcher_places, &all->places, w);

@@ -15,7 +15,7 @@ struct watcher {
     struct watcher_queue *queue; /* NULL if it is in no queue */
     struct watch *open;
     int64_t id;
-    uint32_t token_offset;     /* the lower part of its watch's token */
+    uint32_t token_offset; /* the lower part of its watch's token */
     uint64_t waits_for; /* the revision before its start, if the node may not have it yet; else 0 */
     struct stream_slot slot;
     bool prev_kv, fragment, progress_notify;

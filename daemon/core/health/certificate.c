@@ -37,8 +37,7 @@ struct certificate_status certificate_evaluate(const struct certificate_facts *f
 
     return (struct certificate_status){
         .expires = certificate_is_due(f->own, f->now) && !is_last_day &&
-                   f->reloaded_until <= f->own.until &&
-                   !certificate_is_due(f->first_ca, f->now),
+                   f->reloaded_until <= f->own.until && !certificate_is_due(f->first_ca, f->now),
         .is_last_day = is_last_day,
         .ca_expires = ends_within(f->first_ca, f->now, CA_WARNING_S, WARNING_PART),
         .wants_successor = f->own.until - f->now < DAY_S,

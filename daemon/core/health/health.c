@@ -103,7 +103,7 @@ static enum problem_code headline_of(const struct health_facts *f)
            : f->is_cut_off || (is_learner && !has_quorum(f)) ? PROBLEM_MEMBER_CUT_OFF
            : !has_quorum(f)                                  ? PROBLEM_NO_QUORUM
            : f->is_behind                                    ? PROBLEM_MEMBER_BEHIND
-           : f->leader_known || f->is_leadership_moving                     ? PROBLEM_CODE_COUNT
+           : f->leader_known || f->is_leadership_moving      ? PROBLEM_CODE_COUNT
                                                              : PROBLEM_NO_LEADER;
 }
 
@@ -154,11 +154,13 @@ static size_t put_part(const char *text, struct buf *out)
 /* Returns true if this problem, or an earlier one that it replaces, has lasted beyond its delay,
  * and records that under `key`. The delays of these problems differ, and a cluster that regains its
  * quorum is no better until it has a leader. */
-static bool stays_critical(struct start_times *start_times, uint64_t key, const struct problem_draft *draft)
+static bool stays_critical(struct start_times *start_times, uint64_t key,
+                           const struct problem_draft *draft)
 {
     uint64_t age_ms;
 
-    if (draft->age_ms < problem_table[draft->code].delay_ms && !start_times_find(start_times, key, &age_ms)) {
+    if (draft->age_ms < problem_table[draft->code].delay_ms &&
+        !start_times_find(start_times, key, &age_ms)) {
         return false;
     }
     (void)start_times_record(start_times, key, 0, true);
@@ -186,7 +188,8 @@ static void find_headline(const struct health_facts *f, enum problem_code code,
 
     if (list->start_times) {
         draft.age_ms = start_times_record(list->start_times, key, 0, true);
-        draft.lasted_ms = stays_critical(list->start_times, ~key, &draft) ? UINT64_MAX : draft.age_ms;
+        draft.lasted_ms =
+            stays_critical(list->start_times, ~key, &draft) ? UINT64_MAX : draft.age_ms;
     }
     if (problem_table[code].kind == SUBJECT_MEMBER) {
         draft.subject = problem_subject(f->name);
@@ -227,8 +230,8 @@ static struct problem_draft member_draft(enum problem_code code, const struct he
 
 /* Adds a problem about a member. Its text is the member's name, followed by `first` and
  * `second`. */
-static void add_member_problem(struct problem_list *list, enum problem_code code, const struct health_member *m,
-                   const char *first, const char *second)
+static void add_member_problem(struct problem_list *list, enum problem_code code,
+                               const struct health_member *m, const char *first, const char *second)
 {
     const struct problem_draft draft = member_draft(code, m);
 
@@ -346,7 +349,8 @@ static void find_tls_faults(const struct health_facts *f, struct problem_list *l
             return;
         }
         if (m->tls_fault) {
-            add_member_problem(list, PROBLEM_TLS_REFUSED, m, " cannot make a new connection: ", m->tls_fault);
+            add_member_problem(list, PROBLEM_TLS_REFUSED, m,
+                               " cannot make a new connection: ", m->tls_fault);
         }
     }
 }
@@ -459,8 +463,8 @@ static bool is_degraded_itself(const struct problem_list *list)
     return false;
 }
 
-static struct health evaluate_with_leader(const struct health_facts *f, const struct problem_list *list,
-                               struct buf *line)
+static struct health evaluate_with_leader(const struct health_facts *f,
+                                          const struct problem_list *list, struct buf *line)
 {
     struct health h = {.status = HEALTH_HEALTHY};
 
@@ -487,12 +491,13 @@ static struct health evaluate_with_leader(const struct health_facts *f, const st
                        human_member(m->id, m->name, m->has_namesake).text);
         }
     }
-    h.remark_size = put_part(f->is_leadership_moving && !reason_of_disk(f) ? f->reason : NULL, line);
+    h.remark_size =
+        put_part(f->is_leadership_moving && !reason_of_disk(f) ? f->reason : NULL, line);
     return h;
 }
 
 struct health health_evaluate(const struct health_facts *f, const struct problem_list *list,
-                           struct buf *line)
+                              struct buf *line)
 {
     static const char *const words[PROBLEM_CODE_COUNT] = {[PROBLEM_NO_QUORUM] = "NO QUORUM",
                                                           [PROBLEM_NO_LEADER] = "NO LEADER",

@@ -33,13 +33,13 @@ struct health_member {
     bool has_namesake; /* another member has that name */
     bool answers;      /* answers the leader, or this node if there is no leader */
     uint64_t silent_ms;
-    const char *refusal;   /* why the last connection to it was refused, or NULL */
-    bool is_maintained;    /* it is in maintenance */
-    const char *disk;      /* "ok", "low", "slow" or "stalled"; NULL if unknown */
-    const char *lag;       /* why a lagging voter cannot write ("is far behind"), or NULL */
-    const char *tls_fault; /* why it could not reconnect after losing a link, or NULL */
-    bool has_bad_files;    /* lost or damaged files explain the state of its disk */
-    uint32_t missing_links;        /* one bit for each member to which it has long had no link */
+    const char *refusal;    /* why the last connection to it was refused, or NULL */
+    bool is_maintained;     /* it is in maintenance */
+    const char *disk;       /* "ok", "low", "slow" or "stalled"; NULL if unknown */
+    const char *lag;        /* why a lagging voter cannot write ("is far behind"), or NULL */
+    const char *tls_fault;  /* why it could not reconnect after losing a link, or NULL */
+    bool has_bad_files;     /* lost or damaged files explain the state of its disk */
+    uint32_t missing_links; /* one bit for each member to which it has long had no link */
     /* What to do if it does not answer. Empty for the usual advice. */
     char silence_advice[PROBLEM_ADVICE_SIZE];
 };
@@ -55,14 +55,15 @@ struct health_facts { /* each text may be NULL or "" */
     bool is_behind;       /* this node cannot apply what its leader sends, and `reason` says so */
     bool is_cut_off;      /* it hears its leader but has no link to it, and `reason` says so */
     bool awaits_election; /* a lost quorum has just returned, so no leader is to be expected yet */
-    bool is_leadership_moving;           /* the leadership is about to move, and `reason` says why */
+    bool is_leadership_moving; /* the leadership is about to move, and `reason` says why */
     uint64_t voters, need, reachable;
-    uint64_t unable;           /* number of reachable voters that cannot write */
-    uint64_t low;              /* number of voters that can write only from their disk reserve */
-    uint64_t tolerance_lost_to_links;         /* tolerance lost to links that are missing or could not reconnect */
-    const char *quorum_advice; /* a sentence that replaces the standard advice, or NULL */
-    const char *services;      /* names of the services that need a leader: "billing, mail" */
-    uint32_t proving_ms;       /* how much longer a failed service's new instance has to run */
+    uint64_t unable; /* number of reachable voters that cannot write */
+    uint64_t low;    /* number of voters that can write only from their disk reserve */
+    uint64_t
+        tolerance_lost_to_links; /* tolerance lost to links that are missing or could not reconnect */
+    const char *quorum_advice;   /* a sentence that replaces the standard advice, or NULL */
+    const char *services;        /* names of the services that need a leader: "billing, mail" */
+    uint32_t proving_ms;         /* how much longer a failed service's new instance has to run */
     const char *disk;
     bool has_bad_files; /* as in struct health_member */
     uint64_t free_bytes, reserve_bytes;
@@ -82,9 +83,9 @@ struct health {
 /* Adds the problems of the cluster and of its members to `list`. */
 void health_find_problems(const struct health_facts *f, struct problem_list *list);
 /* Returns the overall health of the cluster, and appends a summary without a newline, such as
- * "healthy: 3 voters, tolerates 1 failure". `list` must have the problems from health_find_problems(), and
- * may have others. */
+ * "healthy: 3 voters, tolerates 1 failure". `list` must have the problems from
+ * health_find_problems(), and may have others. */
 struct health health_evaluate(const struct health_facts *f, const struct problem_list *list,
-                           struct buf *line);
+                              struct buf *line);
 
 #endif

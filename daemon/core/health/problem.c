@@ -277,7 +277,7 @@ static uint64_t age_of(const struct problem_list *list, const struct problem_dra
         return draft->age_ms;
     }
     return start_times_record(list->start_times, key_of(draft), draft->age_ms,
-                       problem_table[draft->code].flags & PROBLEM_LOCAL);
+                              problem_table[draft->code].flags & PROBLEM_LOCAL);
 }
 
 /* Returns true if the current maintenance has caused the problem. Such a problem gets no start

@@ -7,8 +7,8 @@
 
 #include "base/buf.h"
 #include "base/cause.h"
-#include "core/health/onsets.h"
 #include "core/health/problem_codes.h"
+#include "core/health/start_times.h"
 
 #define PROBLEM_SYMBOL(symbol, ...) PROBLEM_##symbol,
 enum problem_code { PROBLEM_CODES(PROBLEM_SYMBOL) PROBLEM_CODE_COUNT };
@@ -100,7 +100,7 @@ struct problem_context {
 struct problem_list {
     /* The caller sets these, and calls problem_list_clear(): */
     struct problem_overflow *overflow; /* may be NULL */
-    struct start_times *start_times;             /* if NULL, each problem is as old as its draft says */
+    struct start_times *start_times;   /* if NULL, each problem is as old as its draft says */
     bool hides_locks;                  /* hide the names of locks and jobs */
     bool is_partial; /* there is no leader's report, so services and findings are missing */
 

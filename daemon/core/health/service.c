@@ -104,7 +104,8 @@ static void set_earliest(struct service_status *s, enum service_clock clock, ser
 
 /* Applies an event that began at `since` to the service's state machine, and sets the clocks of the
  * new state. */
-static void step(struct service_status *s, enum service_event event, service_time since, service_time now)
+static void step(struct service_status *s, enum service_event event, service_time since,
+                 service_time now)
 {
     const enum service_state from = s->state, to = transitions[event][from];
 
@@ -123,7 +124,8 @@ static void step(struct service_status *s, enum service_event event, service_tim
         s->at[SERVICE_COUNTS] = SERVICE_NEVER;
     } else if (from == UNC && to == DWN) {
         set_earliest(s, SERVICE_COUNTS,
-                     s->at[SERVICE_UNCONFIRMED_SINCE] < since ? s->at[SERVICE_UNCONFIRMED_SINCE] : since);
+                     s->at[SERVICE_UNCONFIRMED_SINCE] < since ? s->at[SERVICE_UNCONFIRMED_SINCE]
+                                                              : since);
     } else if (!states[from].is_outage || to == DWN) {
         set_earliest(s, SERVICE_COUNTS, since);
     }
@@ -233,9 +235,9 @@ static bool is_failure(const struct service_status *s, const struct service_end 
 void service_record_end(struct service_status *s, const struct service_end *end, service_time now)
 {
     static const enum service_event events[] = {[SERVICE_END_EXITED] = ENDED,
-                                        [SERVICE_END_STOPPED] = ENDED,
-                                        [SERVICE_END_ORDERED] = ORDERED,
-                                        [SERVICE_END_OWN_MOVE] = OWN_MOVE};
+                                                [SERVICE_END_STOPPED] = ENDED,
+                                                [SERVICE_END_ORDERED] = ORDERED,
+                                                [SERVICE_END_OWN_MOVE] = OWN_MOVE};
     const service_time at = ago(now, end->age_ms);
     const bool was_up = s->has_started && (!end->member || end->member == s->member);
 
@@ -260,7 +262,7 @@ void service_record_end(struct service_status *s, const struct service_end *end,
 }
 
 void service_record_cause(struct service_record *r, const struct cause *cause, uint32_t member,
-                        uint64_t age_ms, service_time now)
+                          uint64_t age_ms, service_time now)
 {
     const service_time at = ago(now, age_ms);
 
@@ -338,8 +340,8 @@ static bool awaits_retry(const struct service_status *s, service_time now)
                max_u64(2 * (uint64_t)s->retry_ms, RETRY_MS_MIN);
 }
 
-static enum service_event event_of(const struct service_status *s, const struct service_observation *o,
-                           service_time now)
+static enum service_event event_of(const struct service_status *s,
+                                   const struct service_observation *o, service_time now)
 {
     const bool is_unconfirmed = s->at[SERVICE_UNCONFIRMED_SINCE] != SERVICE_NEVER;
 
@@ -379,7 +381,7 @@ static bool is_overdue(const struct service_status *s, const struct service_obse
 /* Updates the service's member, and the clocks that follow directly from the observation: since
  * when no instance exists, and since when a sign of life is overdue. */
 static void record_presence(struct service_status *s, const struct service_observation *o,
-                          service_time now)
+                            service_time now)
 {
     if (o->phase > SERVICE_PHASE_GONE) {
         s->at[SERVICE_LEFT] = SERVICE_NEVER;
@@ -398,7 +400,7 @@ static void record_presence(struct service_status *s, const struct service_obser
 /* Records that an instance of the service works. An end that is reported later, but happened before
  * this instance started, will be ignored. */
 static void record_success(struct service_status *s, const struct service_observation *o,
-                         service_time now)
+                           service_time now)
 {
     const service_time began = ago(now, o->running_ms) - JITTER_MS;
 
@@ -452,7 +454,8 @@ void service_observe(struct service_record *r, const struct service_observation 
     } else if (event == YOUNG && s->state != PRV) {
         s->at[SERVICE_RESUMED] = ago(now, o->running_ms);
     }
-    const service_time since = event == UNHEARD ? s->at[SERVICE_UNCONFIRMED_SINCE] : ago(now, o->failing_ms);
+    const service_time since =
+        event == UNHEARD ? s->at[SERVICE_UNCONFIRMED_SINCE] : ago(now, o->failing_ms);
     step(s, event, since, now);
     if (is_overdue(s, o, now)) {
         step(s, OVERDUE, now, now);

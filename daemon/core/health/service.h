@@ -51,10 +51,10 @@ enum service_clock { /* indexes of service_status.at. The numbers are in the pee
                      SERVICE_COUNTS,  /* the outage began to count towards becoming critical */
                      SERVICE_RESUMED, /* the instance of SERVICE_PROVING began to run */
                      SERVICE_UNCONFIRMED_SINCE, /* since then, the instance has to show a sign of life */
-                     SERVICE_LEFT,    /* the last instance disappeared from all hosts */
-                     SERVICE_ENDED,   /* the last run ended */
-                     SERVICE_FAILED,  /* the last run failed */
-                     SERVICE_HEARD,   /* a leader got the last sign of life of the instance */
+                     SERVICE_LEFT,              /* the last instance disappeared from all hosts */
+                     SERVICE_ENDED,             /* the last run ended */
+                     SERVICE_FAILED,            /* the last run failed */
+                     SERVICE_HEARD, /* a leader got the last sign of life of the instance */
                      SERVICE_CLOCKS,
 };
 
@@ -168,13 +168,14 @@ struct service_status service_new(uint64_t key, service_time now);
 void service_record_end(struct service_status *s, const struct service_end *end, service_time now);
 /* Stores the cause of a service's failure, unless the record has the cause of a later failure. */
 void service_record_cause(struct service_record *r, const struct cause *cause, uint32_t member,
-                        uint64_t age_ms, service_time now);
+                          uint64_t age_ms, service_time now);
 /* Records that the service is moving because of a leadership handover that raftd made by itself. */
 void service_record_own_move(struct service_status *s, service_time now);
-/* Records a change of leader that has stopped the service. There was no leader for `leaderless_ms`. */
+/* Records a change of leader that has stopped the service. There was no leader for
+ * `leaderless_ms`. */
 void service_record_election(struct service_status *s, uint64_t leaderless_ms, service_time now);
-/* Records a time of `leaderless_ms` without a leader, which the instance may have survived. The service
- * is unconfirmed until the instance shows a sign of life. */
+/* Records a time of `leaderless_ms` without a leader, which the instance may have survived. The
+ * service is unconfirmed until the instance shows a sign of life. */
 void service_record_unconfirmed(struct service_status *s, uint64_t leaderless_ms, service_time now);
 /* Continues an outage of `down_ms` that is known from elsewhere, such as the history of the
  * previous process. */

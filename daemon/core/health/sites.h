@@ -25,8 +25,8 @@ bool sites_depend_on_one(const struct sites *s);
  * survive. Returns false if no voter is known to be at another site, because such a cluster was not
  * built to survive the loss of one. */
 bool sites_is_critical(const struct sites *s, const char *site);
-/* Like sites_is_critical() for the site of the voter at this index, but true only for the first voter of
- * each site. */
+/* Like sites_is_critical() for the site of the voter at this index, but true only for the first
+ * voter of each site. */
 bool sites_is_first_of_critical(const struct sites *s, uint32_t voter);
 /* Appends a sentence such as "site a has 3 of the 5 voters, so its loss would end the quorum". */
 void sites_describe_critical(const struct sites *s, const char *site, struct buf *out);

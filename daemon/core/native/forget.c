@@ -7,8 +7,8 @@
 #include "core/native/handlers.h"
 #include "core/native/lock.h"
 #include "core/state/forgotten.h"
-#include "core/state/notes.h"
 #include "core/state/runs.h"
+#include "core/state/status_record.h"
 
 static bool take_member(void *member, const struct status_record *n)
 {
@@ -83,7 +83,8 @@ static void forget(struct call *call)
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
-    if (native_refuse_paused(call, -RD_ECONFLICT, "so it is not forgotten") || refuse_if_in_use(call)) {
+    if (native_refuse_paused(call, -RD_ECONFLICT, "so it is not forgotten") ||
+        refuse_if_in_use(call)) {
         return;
     }
     if (!run.revision &&

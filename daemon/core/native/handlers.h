@@ -18,9 +18,9 @@ struct native { /* the `own` of each call */
     /* the lease that a put takes from its key, as far as this node knows */
     uint64_t previous_lease;
     struct blob *released; /* the name of the lock whose holder the write removes */
-    uint32_t flag_count;        /* number of flags of the revoked lease (core/state/own.h) */
+    uint32_t flag_count;   /* number of flags of the revoked lease (core/state/internal_keys.h) */
     void *memory;          /* freed with the call */
-    uint64_t last_sent;         /* what a stream sent last; for a release, the index at which it began */
+    uint64_t last_sent;    /* what a stream sent last; for a release, the index at which it began */
     mono_ms beat_at;       /* time of the next heartbeat */
 };
 
@@ -67,7 +67,7 @@ call_step native_pause, native_resume;                                          
 call_step native_last_run, native_begin_run, native_end_run, native_forget_run; /* once.c */
 call_step native_forget_lock;                                                   /* forget.c */
 
-/* ---- standing.c ---- */
+/* ---- candidate_status.c ---- */
 
 /* Returns the name of the lock that the call's request is about. */
 struct cursor native_lock_name(const struct call *call);
@@ -87,14 +87,14 @@ void native_refuse_for(struct call *call, int code, const char *subject, uint64_
 /* If the lock is paused, ends the call with a sentence that says so, followed by `consequence`, and
  * returns true. */
 bool native_refuse_paused(struct call *call, int code, const char *consequence);
-/* Adds the write of the candidate's status record to `txn`, as status_record_put() does, with the contents
- * from the request. `why` may be NULL, and is made printable. */
-void native_put_status_record(const struct call *call, uint32_t flags, struct blob *why, struct buf *memory,
-                     struct state_txn *txn);
+/* Adds the write of the candidate's status record to `txn`, as status_record_put() does, with the
+ * contents from the request. `why` may be NULL, and is made printable. */
+void native_put_status_record(const struct call *call, uint32_t flags, struct blob *why,
+                              struct buf *memory, struct state_txn *txn);
 /* Adds the JSON fields `differs` and `difference` if the request has other addresses or units than
  * the holder. */
 void native_put_difference(const struct call *call, const struct state_kv *holder, struct jw *j);
 void native_put_candidate_status(const struct call *call, const struct state_kv *own,
-                         const struct state_kv *holder, struct jw *j);
+                                 const struct state_kv *holder, struct jw *j);
 
 #endif

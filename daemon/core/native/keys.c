@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "base/shell.h"
 #include "core/call/access.h"
-#include "core/call/contestant.h"
+#include "core/call/lock_candidate.h"
 #include "core/native/handlers.h"
 #include "core/native/lock.h"
 #include "core/native/report.h"
@@ -107,7 +107,8 @@ static bool has_stale_fence(struct call *call)
 {
     const struct admin_request *r = native_request(call);
 
-    if (!r->lock || lock_fence_matches(call_state(call), r->lock, r->fence, call->why, sizeof call->why)) {
+    if (!r->lock ||
+        lock_fence_matches(call_state(call), r->lock, r->fence, call->why, sizeof call->why)) {
         return false;
     }
     call->code = -RD_ESTALE_FENCE;
@@ -175,8 +176,9 @@ static bool is_named_like_candidate(const struct blob *key)
     return at > 0 && key->data[at - 1] == '/' && at < key->size && key->size - at <= 16;
 }
 
-/* Returns true if the write may take a key out of a lock's queue. A key that this node does not know
- * counts only for a delete, because a read before each new key such as jobs/17 would be too slow. */
+/* Returns true if the write may take a key out of a lock's queue. A key that this node does not
+ * know counts only for a delete, because a read before each new key such as jobs/17 would be too
+ * slow. */
 static bool may_remove_candidate(const struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -196,7 +198,8 @@ static void write_key(struct call *call)
     const struct admin_request *r = native_request(call);
     const struct blob *lock = r->lock;
 
-    if (may_use_keys(call, false) && (!lock || lock_candidate_begin(call, lock->data, lock->size))) {
+    if (may_use_keys(call, false) &&
+        (!lock || lock_candidate_begin(call, lock->data, lock->size))) {
         if ((r->conditions && r->conditions->match.count > 1) ||
             (!r->force && may_remove_candidate(call))) {
             call_read(call, write_if_admitted);

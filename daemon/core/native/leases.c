@@ -6,12 +6,12 @@
 #include "base/minmax.h"
 #include "core/call/access.h"
 #include "core/call/calls.h"
-#include "core/call/contestant.h"
+#include "core/call/lock_candidate.h"
 #include "core/call/skip.h"
 #include "core/native/handlers.h"
 #include "core/native/report.h"
 #include "core/native/request.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 enum { RELEASE_AGAIN_MS = 100 };
 
@@ -181,7 +181,8 @@ static void revoke_now(struct call *call)
     bool yields = r->yields && !call->user;
 
     own->flag_count = internal_keys_of_lease(call_state(call), call->lease);
-    state_each_leased(call_state(call), call->lease, find_holder_key, &(struct holder_search){call, 0});
+    state_each_leased(call_state(call), call->lease, find_holder_key,
+                      &(struct holder_search){call, 0});
     if (native_protect_holder(call)) {
         return;
     }

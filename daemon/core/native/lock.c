@@ -8,7 +8,7 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "core/native/report.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 #include "core/state/pauses.h"
 
 const char lock_is_free[] = "the lock has no holder";
@@ -29,8 +29,8 @@ uint64_t lock_holder_hash(const struct state_kv *holder)
     return holder->lease ? hash64(holder->mod_revision, holder->key, holder->key_size) | 2U : 1;
 }
 
-bool lock_fence_matches(const struct state *state, const struct blob *name, uint64_t fence, char *why,
-                 size_t why_size)
+bool lock_fence_matches(const struct state *state, const struct blob *name, uint64_t fence,
+                        char *why, size_t why_size)
 {
     const struct state_kv holder = lock_holder(state, name);
     char now[64];
@@ -50,7 +50,8 @@ bool lock_fence_matches(const struct state *state, const struct blob *name, uint
  * while it was a standby, which does not count. */
 static bool says_down(const struct status_record *n)
 {
-    return (n->flags & (CANDIDATE_PAUSED | CANDIDATE_UNCONFIRMED)) == CANDIDATE_PAUSED && n->why.left;
+    return (n->flags & (CANDIDATE_PAUSED | CANDIDATE_UNCONFIRMED)) == CANDIDATE_PAUSED &&
+           n->why.left;
 }
 
 struct lock_flags lock_flags_of(const struct state *state, struct cursor name, uint64_t lease)
@@ -158,7 +159,7 @@ void lock_put_fields(struct jw *j, const struct node *node, const struct blob *n
 }
 
 void lock_put_fields_for_candidate(struct jw *j, const struct node *node, const struct blob *name,
-                     const struct state_kv *holder)
+                                   const struct state_kv *holder)
 {
     put_fields(j, node, name, holder, true);
 }
@@ -199,9 +200,11 @@ static bool has_word(struct cursor words, struct cursor word)
 
 /* Appends the addresses and units that the candidate `n` has and `other` lacks. It appends nothing
  * if those of `other` are unknown, because a client leaves out a list that is too long. */
-static void put_surplus(const struct status_record *n, const struct status_record *other, struct buf *out)
+static void put_surplus(const struct status_record *n, const struct status_record *other,
+                        struct buf *out)
 {
-    for (struct cursor words = n->setup_parts; words.left && (other->setup_parts.left || !other->setup_hash);) {
+    for (struct cursor words = n->setup_parts;
+         words.left && (other->setup_parts.left || !other->setup_hash);) {
         const struct cursor word = take_word(&words);
 
         if (!has_word(other->setup_parts, word)) {
@@ -302,7 +305,8 @@ bool lock_name_may_end_with(const struct state *state, const char *folded)
     if (state_lock_queue_count(state) > LOCK_NAME_SCAN_MAX) {
         return true;
     }
-    for (size_t size = 0; state_lock_queue_from(state, name, size, &line); size = line.name_size + 1U) {
+    for (size_t size = 0; state_lock_queue_from(state, name, size, &line);
+         size = line.name_size + 1U) {
         memcpy(name, line.first.key, line.name_size);
         name[line.name_size] = 0; /* the lowest name after this one */
         if (ends_with(name, line.name_size, folded)) {

@@ -1,4 +1,4 @@
-/* lock.h - raftd's own locks. They are lock queues (core/node/locks/contest.h) in which only the
+/* lock.h - raftd's own locks. They are lock queues (core/node/locks/lock_queue.h) in which only the
  * keys of candidates count. So an application may keep its data under the name of its lock, and `a`
  * and `a/b` are two locks.
  *
@@ -7,10 +7,10 @@
 #define RAFTD_CORE_NATIVE_LOCK_H
 
 #include "base/jw.h"
-#include "core/node/locks/contest.h"
 #include "core/node/locks/lock_history.h"
+#include "core/node/locks/lock_queue.h"
 #include "core/node/node.h"
-#include "core/state/notes.h"
+#include "core/state/status_record.h"
 #include "core/wire/admin.h"
 
 extern const char lock_is_free[]; /* the sentence for a refusal */
@@ -23,10 +23,11 @@ uint64_t lock_holder_hash(const struct state_kv *holder);
 /* Returns true if the lock's holder has this fencing token, and otherwise writes the reason to
  * `why`. A state that lags may wrongly refuse. If it accepts, the transaction checks the token
  * again. */
-bool lock_fence_matches(const struct state *state, const struct blob *name, uint64_t fence, char *why,
-                 size_t why_size);
+bool lock_fence_matches(const struct state *state, const struct blob *name, uint64_t fence,
+                        char *why, size_t why_size);
 
-/* A candidate's state, from the flags of its lease (core/state/own.h) and its status record. */
+/* A candidate's state, from the flags of its lease (core/state/internal_keys.h) and its status
+ * record. */
 struct lock_flags {
     uint32_t member; /* 0 if unknown */
     bool is_evicted, is_stuck, is_starting, is_asked;
@@ -57,7 +58,7 @@ void lock_put_fields(struct jw *j, const struct node *node, const struct blob *n
 /* Like lock_put_fields(), for the answer to a candidate. A candidate takes `stopping` as a command,
  * so that field is set only if the holder is asked to step down. */
 void lock_put_fields_for_candidate(struct jw *j, const struct node *node, const struct blob *name,
-                     const struct state_kv *holder);
+                                   const struct state_kv *holder);
 void lock_report(struct buf *out, const struct node *node, const struct blob *name,
                  const struct state_kv *holder);
 

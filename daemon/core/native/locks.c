@@ -2,14 +2,14 @@
 #include "base/crc.h"
 #include "base/err.h"
 #include "core/call/access.h"
-#include "core/call/contestant.h"
+#include "core/call/lock_candidate.h"
 #include "core/call/skip.h"
 #include "core/native/handlers.h"
 #include "core/native/lock.h"
 #include "core/native/report.h"
 #include "core/node/locks/eviction.h"
-#include "core/state/notes.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
+#include "core/state/status_record.h"
 
 enum { TTL_DEFAULT_MS = 10000 };
 
@@ -54,7 +54,8 @@ static void refuse_held(struct call *call)
     const struct state_kv holder = holder_of(call);
     struct buf *json = call_text(call);
 
-    if (!call->sink->fits(call->client, holder.value_size) && call_block_if_full(call, refuse_held)) {
+    if (!call->sink->fits(call->client, holder.value_size) &&
+        call_block_if_full(call, refuse_held)) {
         call->sink->hold(call->client);
         return;
     }
@@ -144,8 +145,8 @@ static void entered(struct call *call)
 }
 
 /* Submits the transaction that joins the queue, with the candidate's status record. The flag
- * CANDIDATE_FLAG_CHOSEN is put only once, because a candidate joins again after a reload, and a second put
- * would be mistaken for the choice of a planned move. */
+ * CANDIDATE_FLAG_CHOSEN is put only once, because a candidate joins again after a reload, and a
+ * second put would be mistaken for the choice of a planned move. */
 static void enter_now(struct call *call)
 {
     const struct admin_request *r = native_request(call);
@@ -158,11 +159,12 @@ static void enter_now(struct call *call)
     native_put_status_record(call, 0, NULL, &memory, &more);
     if (queue.member && r->record_flags & CANDIDATE_STARTS &&
         !candidate_flags_find(call_state(call), call->lease).is_starting) {
-        more.ops[more.ops_count++] = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_CHOSEN, call->lease, &key);
+        more.ops[more.ops_count++] =
+            candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_CHOSEN, call->lease, &key);
     }
     queue.extra_ops = &more;
-    struct blob *txn =
-        lock_queue_enter(&queue, r->value ? r->value->data : NULL, r->value ? r->value->size : 0, 0);
+    struct blob *txn = lock_queue_enter(&queue, r->value ? r->value->data : NULL,
+                                        r->value ? r->value->size : 0, 0);
     buf_done(&memory);
     call_write(call, txn, entered);
 }
@@ -207,8 +209,8 @@ static void flags_written(struct call *call)
     call_reply(call, NULL);
 }
 
-/* Writes the updates that plan_flag_updates() has prepared. It runs after the answer, which must not wait
- * for a disk. If the write fails, the next renewal repeats it. */
+/* Writes the updates that plan_flag_updates() has prepared. It runs after the answer, which must
+ * not wait for a disk. If the write fails, the next renewal repeats it. */
 static void write_flag_updates(struct call *call)
 {
     call_write(call, blob_take(&call->txn), flags_written);
@@ -221,7 +223,8 @@ static bool starts_again(const struct call *call)
     const struct admin_request *r = native_request(call);
 
     return !r->runs &&
-           (r->record_flags & (CANDIDATE_STARTS | CANDIDATE_STOPPING | CANDIDATE_STUCK)) == CANDIDATE_STARTS &&
+           (r->record_flags & (CANDIDATE_STARTS | CANDIDATE_STOPPING | CANDIDATE_STUCK)) ==
+               CANDIDATE_STARTS &&
            call->candidate->queue.member && holder_of(call).lease == call->lease;
 }
 
@@ -237,9 +240,10 @@ static void plan_flag_updates(struct call *call, uint32_t flags)
 
     state_txn_init(&txn);
     native_put_status_record(call, flags, r->value, &memory, &txn);
-    if (candidate_flags_find(call_state(call), call->lease).is_starting ? r->runs : starts_again(call)) {
-        txn.ops[txn.ops_count++] =
-            candidate_flag_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT, CANDIDATE_FLAG_CHOSEN, call->lease, &key);
+    if (candidate_flags_find(call_state(call), call->lease).is_starting ? r->runs
+                                                                        : starts_again(call)) {
+        txn.ops[txn.ops_count++] = candidate_flag_op(r->runs ? STATE_OP_DELETE : STATE_OP_PUT,
+                                                     CANDIDATE_FLAG_CHOSEN, call->lease, &key);
     }
     call->txn = txn.ops_count ? state_txn_blob(&txn) : NULL;
     if (!call->txn && !(flags & CANDIDATE_OUTSIDE)) {
@@ -268,7 +272,8 @@ static void reply_candidate_status(struct call *call)
     }
     const struct state_kv holder = holder_of(call);
     struct jw json = jw_open(call_text(call));
-    lock_put_fields_for_candidate(&json, call->calls->config.node, native_request(call)->key, &holder);
+    lock_put_fields_for_candidate(&json, call->calls->config.node, native_request(call)->key,
+                                  &holder);
     raft_view_get(node_raft(call->calls->config.node), &view);
     jw_bool(&json, "holds", holder.lease == call->lease);
     jw_u64(&json, "lease_remaining_ms", call->time.ttl_s * 1000);
@@ -379,10 +384,12 @@ static void watch_flags(struct call *call, uint64_t lease)
 
 /* Returns a nonzero hash of everything that a lock's watcher acts on, to detect changes. A drain
  * does not change it for the holder, so that a move can choose the successor first. */
-static uint64_t watched_state_hash(const struct call *call, const struct state_kv *holder, uint64_t lease)
+static uint64_t watched_state_hash(const struct call *call, const struct state_kv *holder,
+                                   uint64_t lease)
 {
     const struct candidate_flags c = candidate_flags_find(call_state(call), lease);
-    const uint32_t noted = status_record_find(call_state(call), native_lock_name(call), lease).flags;
+    const uint32_t noted =
+        status_record_find(call_state(call), native_lock_name(call), lease).flags;
     struct state_kv own;
     const uint64_t facts[] = {
         c.member,

@@ -59,10 +59,11 @@ static bool is_other_clock(const struct run_times *last, uint64_t every_ms, uint
 }
 
 static enum period_decision evaluate_by_age(const struct run_times *last, uint64_t every_ms,
-                                        uint64_t fired, struct run_times *next)
+                                            uint64_t fired, struct run_times *next)
 {
     const bool is_ahead = fired > last->fired;
-    const bool has_waited = last->skew_seen_at && !is_far_after(last->skew_seen_at, fired, every_ms) &&
+    const bool has_waited = last->skew_seen_at &&
+                            !is_far_after(last->skew_seen_at, fired, every_ms) &&
                             fired <= last->skew_seen_at + LONGEST(every_ms) + RAREST_TIMER_MS;
 
     if (has_waited && fired >= last->skew_seen_at + shortest_gap(LONGEST(every_ms))) {
@@ -79,7 +80,7 @@ static enum period_decision evaluate_by_age(const struct run_times *last, uint64
 }
 
 static enum period_decision evaluate_by_period(const struct run_times *last, uint64_t every_ms,
-                                           uint64_t fired, struct run_times *next)
+                                               uint64_t fired, struct run_times *next)
 {
     const uint64_t slack = slack_of(every_ms), end = period_end(every_ms, last->counts_at);
     const uint64_t pause = last->changed_clock ? shortest_gap(SHORTEST(every_ms)) : 2 * slack;
@@ -102,8 +103,8 @@ bool period_is_near(const struct run_times *last, uint64_t every_ms, uint64_t fi
            !is_far_after(last->fired, fired, every_ms);
 }
 
-enum period_decision period_evaluate(const struct run_times *last, uint64_t every_ms, uint64_t fired,
-                                 struct run_times *next)
+enum period_decision period_evaluate(const struct run_times *last, uint64_t every_ms,
+                                     uint64_t fired, struct run_times *next)
 {
     *next = (struct run_times){.fired = fired, .counts_at = fired};
     if (!last) {

@@ -233,7 +233,8 @@ static int list_past(const struct state *state, const struct admin_request *r, s
             break;
         }
     }
-    /* If one read cannot examine all later changes, the revision is as unusable as a compacted one. */
+    /* If one read cannot examine all later changes, the revision is as unusable as a compacted
+     * one. */
     return result.code == -RD_ETOO_LARGE ? -RD_ECOMPACTED : result.code;
 }
 

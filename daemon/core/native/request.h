@@ -32,8 +32,8 @@ struct span native_span(const struct blob *key, bool is_prefix, uint8_t end[STAT
 /* Returns the operation that grants the request's `lease` with its `ttl_ms`. */
 struct state_op native_grant(const struct admin_request *r);
 /* Encodes the transaction of a put or delete into `out`, replacing its contents: the conditions, a
- * grant if a put has a TTL, and then the operation. If the request names a lock, lock_fence_matches() must
- * be true for this state. Returns 0 or -RD_ETOO_LARGE. */
+ * grant if a put has a TTL, and then the operation. If the request names a lock,
+ * lock_fence_matches() must be true for this state. Returns 0 or -RD_ETOO_LARGE. */
 int native_txn(const struct admin_request *r, enum state_op_type type, const struct state *state,
                struct buf *out);
 

@@ -89,8 +89,8 @@ static void open_watch(struct call *call)
     const struct admin_request *r = native_request(call);
     uint8_t end[STATE_KEY_MAX];
     const struct watch_options wish = {.span = native_span(r->key, r->prefix, end),
-                                    .start = r->after_set ? r->after + 1 : 0,
-                                    .token = call_watch_token(call)};
+                                       .start = r->after_set ? r->after + 1 : 0,
+                                       .token = call_watch_token(call)};
 
     call_watch(call, watch_open(state_watches(call_state(call)), &wish));
 }
@@ -118,8 +118,8 @@ static void begin(struct call *call)
         return;
     }
     native_of(call)->last_sent = watch_revision(call->watches->open);
-    call_send(call,
-              &(struct native_news){.topic = NATIVE_NEWS_BEGUN, .revision = native_of(call)->last_sent});
+    call_send(call, &(struct native_news){.topic = NATIVE_NEWS_BEGUN,
+                                          .revision = native_of(call)->last_sent});
     if (r->progress) {
         call_at_checkpoints(call, send_revision);
     }

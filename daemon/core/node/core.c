@@ -16,7 +16,8 @@ static bool results_from_handover(const struct node *n, const struct raft_msg *m
 static void add_handover_reason(const struct node *n, struct raft_msg *m)
 {
     if (m->type == RAFT_MSG_TIMEOUT_NOW) {
-        m->handover_reason = n->handover.current.phase ? n->handover.current.reason : HANDOVER_REASON_NONE;
+        m->handover_reason =
+            n->handover.current.phase ? n->handover.current.reason : HANDOVER_REASON_NONE;
         m->reason_subject = m->handover_reason ? n->handover.current.subject : 0;
         m->moves = m->handover_reason ? n->handover.current.moves : 0;
     } else if (m->term == n->offer.term + 1 && n->offer.reason && results_from_handover(n, m)) {

@@ -54,7 +54,8 @@ static bool shows_split(struct node *n, raft_id peer, const struct peer_refusal 
     if (refusal->caller.is_known) {
         return lost_record_dial(n, peer, refusal);
     }
-    const mono_ms proved_since = trust_peer(n, peer) ? refusals_record_removal_proof(n, refusal) : 0;
+    const mono_ms proved_since =
+        trust_peer(n, peer) ? refusals_record_removal_proof(n, refusal) : 0;
 
     return proved_since && is_kept_by_leader(n, proved_since);
 }

@@ -11,9 +11,10 @@ struct node_sends {
 };
 
 struct output {
-    struct node_sends for_current_batch;    /* messages that wait for the batch that is being written */
+    struct node_sends
+        for_current_batch;            /* messages that wait for the batch that is being written */
     struct node_sends for_next_batch; /* messages that wait for the next batch */
-    struct node_sends to_self;   /* node.c delivers and clears them within the turn */
+    struct node_sends to_self;        /* node.c delivers and clears them within the turn */
 };
 
 /* Returns a new message for the caller to fill in. It is sent at the end of the turn, or delivered

@@ -1,4 +1,5 @@
-/* Lets each part of the node repeat what it has sent to a peer, after messages may have been lost. */
+/* Lets each part of the node repeat what it has sent to a peer, after messages may have been
+ * lost. */
 #include "core/node/internal.h"
 
 void node_messages_lost(struct node *n, raft_id peer)

@@ -120,7 +120,8 @@ uint32_t node_targets(const struct node *n, struct node_target *out)
  * list. */
 static uint64_t targets_fingerprint(const struct node *n)
 {
-    uint64_t hash = hash64_mix(hello_fingerprint(n), node_is_removed(n) ? 1 + n->refusals.count : 0);
+    uint64_t hash =
+        hash64_mix(hello_fingerprint(n), node_is_removed(n) ? 1 + n->refusals.count : 0);
 
     return hash64_mix(hash64_mix(hash, n->known.edits), n->addresses.edits);
 }

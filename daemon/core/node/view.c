@@ -275,9 +275,9 @@ void node_public_get(const struct node *n, mono_ms now, struct node_public *out)
         .leader = self_known_leader(n, now),
         .term = view.term,
         .lease_remaining_ms = (uint32_t)mono_left(now, now + raft_claim_to_issue(n->raft, now)),
-        .contact_ms = view.state == RAFT_LEADER ? 0
-                      : last_leader_time(n, &view)      ? now - last_leader_time(n, &view)
-                                                : UINT64_MAX,
+        .contact_ms = view.state == RAFT_LEADER    ? 0
+                      : last_leader_time(n, &view) ? now - last_leader_time(n, &view)
+                                                   : UINT64_MAX,
     };
     out->lease_remaining_ms *= !applications_withhold_claims(n);
     out->is_leader = out->lease_remaining_ms > 0;
@@ -342,8 +342,8 @@ void node_update_leader_history(const struct node *n, struct leader_history *c)
         .is_formation = !subject && is_formation(n, &view),
         .has_expired = view.state == RAFT_LEADER && !n->last_public.leader,
         .lacks_quorum = lacks_quorum(n, &view),
-        .is_linked =
-            subject == n->config.raft.id || (peer && peer->up && peer->link_lost_at < view.leader_contact),
+        .is_linked = subject == n->config.raft.id ||
+                     (peer && peer->up && peer->link_lost_at < view.leader_contact),
         .is_gone = subject == view.gone,
         .disk = contact_disk(n, subject),
     };

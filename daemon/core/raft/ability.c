@@ -87,8 +87,9 @@ struct raft_tally ability_tally(const struct raft *r, const struct raft_membersh
 
 /* Returns -RD_EWOULD_LOSE_QUORUM, with a reason that names the voter in the worst condition. Voters
  * whose ability is worse than `worst` are skipped. `count` is the number of usable voters. */
-static int refuse_naming_worst_voter(const struct raft *r, const struct raft_membership *m, enum raft_ability worst,
-                  uint32_t count, struct raft_reason *why)
+static int refuse_naming_worst_voter(const struct raft *r, const struct raft_membership *m,
+                                     enum raft_ability worst, uint32_t count,
+                                     struct raft_reason *why)
 {
     static const char *const texts[RAFT_SILENT] = {
         [RAFT_LOW] = "the disk of @ is low, so only # of the # voters that a write needs "

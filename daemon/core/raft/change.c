@@ -171,7 +171,7 @@ void raft_set_in_maintenance(struct raft *r, raft_id id)
  * may still answer but can stop at any time, so the new voters must manage without it. If the
  * present voters cannot, adding another voter does no harm. */
 static raft_id voter_counted_as_down(const struct raft *r, const struct raft_change *c,
-                              const struct raft_membership *next)
+                                     const struct raft_membership *next)
 {
     const struct raft_membership *now = raft_in_force(r);
 
@@ -180,11 +180,13 @@ static raft_id voter_counted_as_down(const struct raft *r, const struct raft_cha
         return 0;
     }
     const bool adds_another = c->kind == RAFT_CHANGE_PROMOTE && c->id != r->in_maintenance;
-    return adds_another && !reach_elects_without(r, MESH_LASTING, now, r->in_maintenance) ? 0 : r->in_maintenance;
+    return adds_another && !reach_elects_without(r, MESH_LASTING, now, r->in_maintenance)
+               ? 0
+               : r->in_maintenance;
 }
 
 static int check_maintenance(const struct raft *r, const struct raft_change *c,
-                        const struct raft_membership *next, struct raft_reason *why)
+                             const struct raft_membership *next, struct raft_reason *why)
 {
     const raft_id absent = voter_counted_as_down(r, c, next);
 
@@ -251,7 +253,8 @@ static int check_trial(const struct raft *r, const struct raft_change *c,
 }
 
 /* Refuses to remove or demote the leader itself, because its successor has to do that (trap 10). */
-static int check_not_leader(const struct raft *r, const struct raft_change *c, struct raft_reason *why)
+static int check_not_leader(const struct raft *r, const struct raft_change *c,
+                            struct raft_reason *why)
 {
     if (c->id != r->config.id || c->kind == RAFT_CHANGE_ADDRESS) {
         return 0;

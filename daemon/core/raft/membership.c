@@ -78,7 +78,7 @@ void membership_insert(struct raft_membership *m, const struct raft_member *memb
 /* ---- Changes ---- */
 
 static int check_add(const struct raft_membership *m, const struct raft_change *c,
-                       struct raft_reason *why)
+                     struct raft_reason *why)
 {
     if (membership_find(m, c->id)) {
         return raft_refuse(why, -RD_EALREADY_MEMBER, "@ is a member already", c->id, 0, 0);
@@ -99,7 +99,7 @@ static int check_add(const struct raft_membership *m, const struct raft_change *
 }
 
 static int check_promote(const struct raft_membership *m, const struct raft_change *c,
-                           struct raft_reason *why)
+                         struct raft_reason *why)
 {
     if (membership_is_voter(m, c->id)) {
         return raft_refuse(why, -RD_EALREADY_MEMBER, "@ is a voter already", c->id, 0, 0);
@@ -119,7 +119,7 @@ static int check_promote(const struct raft_membership *m, const struct raft_chan
 }
 
 static int check_not_last_voter(const struct raft_membership *m, const struct raft_change *c,
-                           struct raft_reason *why)
+                                struct raft_reason *why)
 {
     if (membership_is_voter(m, c->id) && membership_voters(m) == 1) {
         return raft_refuse(why, -RD_ELAST_VOTER,
@@ -131,7 +131,7 @@ static int check_not_last_voter(const struct raft_membership *m, const struct ra
 }
 
 static int check_demote(const struct raft_membership *m, const struct raft_change *c,
-                          struct raft_reason *why)
+                        struct raft_reason *why)
 {
     const struct raft_member *successor = membership_find(m, c->successor);
 
@@ -146,7 +146,7 @@ static int check_demote(const struct raft_membership *m, const struct raft_chang
 }
 
 static int check_address(const struct raft_membership *m, const struct raft_change *c,
-                           struct raft_reason *why)
+                         struct raft_reason *why)
 {
     return strcmp(membership_find(m, c->id)->address, c->address) == 0
                ? raft_refuse(why, -RD_EINVALID, "it is the address of @ already", c->id, 0, 0)
@@ -154,7 +154,7 @@ static int check_address(const struct raft_membership *m, const struct raft_chan
 }
 
 static int check_accept_invite(const struct raft_membership *m, const struct raft_change *c,
-                           struct raft_reason *why)
+                               struct raft_reason *why)
 {
     return membership_is_invitation(&membership_find(m, c->id)->store)
                ? 0
@@ -193,7 +193,8 @@ static void apply_role(struct raft_membership *m, const struct raft_change *c, r
 /* Binds an invited member to its store, and gives it a new session as if it were added now. So a
  * node whose entry was truncated from the log does not share a session with a node that accepts the
  * invitation later. */
-static void apply_accept_invite(struct raft_membership *m, const struct raft_change *c, raft_index index)
+static void apply_accept_invite(struct raft_membership *m, const struct raft_change *c,
+                                raft_index index)
 {
     member_at(m, c->id)->store = c->store;
     member_at(m, c->id)->session = index;
@@ -214,7 +215,8 @@ static void apply_address(struct raft_membership *m, const struct raft_change *c
     memcpy(member->address, c->address, sizeof member->address);
 }
 
-static void add_tombstone(struct raft_membership *m, const struct raft_member *member, raft_index index)
+static void add_tombstone(struct raft_membership *m, const struct raft_member *member,
+                          raft_index index)
 {
     if (m->tombstones_count == RAFT_TOMBSTONES_MAX) { /* forget the oldest */
         m->tombstones_count--;
@@ -237,7 +239,7 @@ static void apply_remove(struct raft_membership *m, const struct raft_change *c,
 static const struct change_row {
     bool needs_member;
     int (*check)(const struct raft_membership *m, const struct raft_change *c,
-                   struct raft_reason *why);
+                 struct raft_reason *why);
     void (*apply)(struct raft_membership *m, const struct raft_change *c, raft_index index);
 } change_table[RAFT_CHANGE_COUNT] = {
     [RAFT_CHANGE_ADD] = {false, check_add, apply_add},
@@ -249,7 +251,7 @@ static const struct change_row {
 };
 
 int membership_check_change(const struct raft_membership *m, const struct raft_change *c,
-                       struct raft_reason *why)
+                            struct raft_reason *why)
 {
     const struct change_row *row = &change_table[c->kind];
 

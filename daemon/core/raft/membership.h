@@ -33,10 +33,10 @@ void membership_insert(struct raft_membership *m, const struct raft_member *memb
  * in `why` and returns -RD_EALREADY_MEMBER, -RD_ENOT_FOUND, -RD_ELAST_VOTER, -RD_ETOO_LARGE,
  * -RD_ENOT_CAUGHT_UP or -RD_EINVALID. */
 int membership_check_change(const struct raft_membership *m, const struct raft_change *c,
-                       struct raft_reason *why);
+                            struct raft_reason *why);
 
-/* Applies a change that membership_check_change() allows. `index` is the index of the entry that will
- * hold the result. */
+/* Applies a change that membership_check_change() allows. `index` is the index of the entry that
+ * will hold the result. */
 void membership_apply(struct raft_membership *m, const struct raft_change *c, raft_index index);
 
 /* Encodes `m` as the payload of a membership entry. The caller owns one reference. */

@@ -29,7 +29,8 @@ static uint32_t neighbours(const struct mesh *m, enum mesh_age age, const struct
     uint32_t found = 0;
 
     for (uint32_t i = 0; i < v->count; i++) {
-        const bool is_cut = mesh_lacks_link(m, age, id, v->ids[i]) || mesh_lacks_link(m, age, v->ids[i], id);
+        const bool is_cut =
+            mesh_lacks_link(m, age, id, v->ids[i]) || mesh_lacks_link(m, age, v->ids[i], id);
 
         found |= is_cut ? 0 : BIT(i);
     }
@@ -47,7 +48,7 @@ static uint32_t count_bits(uint32_t set)
 }
 
 uint32_t mesh_reachable_voters(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                    raft_id id)
+                               raft_id id)
 {
     return count_bits(neighbours(m, age, v, id));
 }
@@ -68,7 +69,7 @@ static bool can_elect(const uint32_t *neighbours_of, const struct mesh_voters *v
 }
 
 bool mesh_can_write(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                 raft_id leader)
+                    raft_id leader)
 {
     uint32_t neighbours_of[RAFT_VOTERS_MAX];
     bool has_leader = false;
@@ -80,8 +81,8 @@ bool mesh_can_write(const struct mesh *m, enum mesh_age age, const struct mesh_v
     return has_leader ? v->count >= v->need : can_elect(neighbours_of, v, BIT(v->count) - 1);
 }
 
-uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                        raft_id leader)
+uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_age age,
+                                 const struct mesh_voters *v, raft_id leader)
 {
     uint32_t neighbours_of[RAFT_VOTERS_MAX], of_leader = 0;
     uint32_t tolerates = v->count > v->need ? v->count - v->need : 0;

@@ -29,14 +29,14 @@ bool mesh_lacks_link(const struct mesh *m, enum mesh_age age, raft_id from, raft
 /* Returns how many of the voters have links to and from the member `id`. If it is one of them, it
  * counts itself. */
 uint32_t mesh_reachable_voters(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                    raft_id id);
+                               raft_id id);
 /* Returns true if the voters can commit writes: they are a majority that includes `leader`, or they
  * can elect a leader. */
 bool mesh_can_write(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                 raft_id leader);
+                    raft_id leader);
 /* Returns how many of the voters may fail, whichever they are, without stopping the cluster.
  * `leader` has links to all of them, and is 0 if there is no leader. */
-uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_age age, const struct mesh_voters *v,
-                        raft_id leader);
+uint32_t mesh_failures_tolerated(const struct mesh *m, enum mesh_age age,
+                                 const struct mesh_voters *v, raft_id leader);
 
 #endif

@@ -1,6 +1,6 @@
 raft_sources = files(
   'ability.c', 'change.c', 'claims.c', 'compaction.c', 'effects.c', 'election.c', 'entries.c', 'follower.c',
-  'leader.c', 'leader_lease.c', 'log.c', 'loyalty.c', 'membership.c', 'mesh.c', 'patience.c', 'peers.c', 'progress.c',
+  'leader.c', 'leader_lease.c', 'log.c', 'loyalty.c', 'membership.c', 'mesh.c', 'timing.c', 'peers.c', 'progress.c',
   'quorum.c', 'raft.c', 'reach.c', 'read.c', 'replication.c', 'role.c', 'save.c', 'snapshot.c', 'stall.c',
   'successor.c', 'target.c', 'transfer.c')
 raft_lib = static_library('raft', raft_sources, include_directories: inc, c_args: warnings)

@@ -183,7 +183,8 @@ static void on_message(struct raft *r, const struct raft_msg *m)
         if (!may_raise_term(r, m)) {
             return;
         }
-        role_follow(r, m->term, is_leader_message(m) ? m->from : 0, "a message of term # came", m->term);
+        role_follow(r, m->term, is_leader_message(m) ? m->from : 0, "a message of term # came",
+                    m->term);
     }
     if (m->term < r->term) {
         if (row->stale) {
@@ -358,8 +359,8 @@ static int on_change(struct raft *r, const struct raft_event *e)
 {
     const struct raft_change *c = e->change;
     bool is_valid = c && c->kind > 0 && c->kind < RAFT_CHANGE_COUNT && c->id != 0 &&
-                 (c->kind != RAFT_CHANGE_ADD || (uuid_is_set(&c->store) && c->address[0])) &&
-                 (c->kind != RAFT_CHANGE_ACCEPT_INVITE || uuid_is_set(&c->store));
+                    (c->kind != RAFT_CHANGE_ADD || (uuid_is_set(&c->store) && c->address[0])) &&
+                    (c->kind != RAFT_CHANGE_ACCEPT_INVITE || uuid_is_set(&c->store));
 
     if (!is_valid) {
         return -RD_EINVALID;

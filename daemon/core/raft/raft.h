@@ -410,8 +410,8 @@ uint32_t raft_claim_to_issue(const struct raft *r, mono_ms now);
 /* Records that a client was promised that this node leads until `until`. After a handover, the new
  * leader waits for that time. */
 void raft_claim_issued(struct raft *r, mono_ms until);
-/* Works like raft_claim_issued(), for a client that reports when it stops acting as leader. When all
- * such clients have stopped, the caller sends RAFT_EV_CLAIMS_RELEASED, before or after
+/* Works like raft_claim_issued(), for a client that reports when it stops acting as leader. When
+ * all such clients have stopped, the caller sends RAFT_EV_CLAIMS_RELEASED, before or after
  * TimeoutNow. */
 void raft_claim_held(struct raft *r, mono_ms until);
 /* Makes the leader begin its next round of heartbeats at most R (1/25 of the election timeout)

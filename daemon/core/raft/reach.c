@@ -51,8 +51,9 @@ uint32_t reach_cut_off_weight(const struct raft *r, raft_id id)
     for (uint32_t i = 0; i < m->members_count; i++) {
         const raft_id other = m->members[i].id;
 
-        if (ability_of(r, other) != RAFT_SILENT && (mesh_lacks_link(&r->mesh, MESH_NOW, id, other) ||
-                                                    mesh_lacks_link(&r->mesh, MESH_NOW, other, id))) {
+        if (ability_of(r, other) != RAFT_SILENT &&
+            (mesh_lacks_link(&r->mesh, MESH_NOW, id, other) ||
+             mesh_lacks_link(&r->mesh, MESH_NOW, other, id))) {
             weight += m->members[i].role == RAFT_VOTER ? RAFT_MEMBERS_MAX : 1;
         }
     }
@@ -62,8 +63,8 @@ uint32_t reach_cut_off_weight(const struct raft *r, raft_id id)
 /* Refuses with a reason that names a missing link of the member `id`, or returns 0 if it lacks
  * none. Unless `is_lasting`, the code is -RD_ENOT_READY, because the link may be back at the next
  * attempt. */
-static int refuse_naming_link(const struct raft *r, const struct mesh_voters *v, raft_id id, bool is_lasting,
-                  const char *text, struct raft_reason *why)
+static int refuse_naming_link(const struct raft *r, const struct mesh_voters *v, raft_id id,
+                              bool is_lasting, const char *text, struct raft_reason *why)
 {
     const enum mesh_age age = is_lasting ? MESH_LASTING : MESH_NOW;
     const int code = is_lasting ? -RD_EWOULD_LOSE_QUORUM : -RD_ENOT_READY;
@@ -94,9 +95,9 @@ int reach_check_successor(const struct raft *r, raft_id id, struct raft_reason *
     return could_lead(r, MESH_NOW, &v, id)
                ? 0
                : refuse_naming_link(r, &v, id, !could_lead(r, MESH_LASTING, &v, id),
-                        "@ cannot reach @, so the new leader would have no majority: "
-                        "repair that link first",
-                        why);
+                                    "@ cannot reach @, so the new leader would have no majority: "
+                                    "repair that link first",
+                                    why);
 }
 
 /* Returns the first voter that reaches enough voters to be elected, or 0 if there is none. */
@@ -110,7 +111,8 @@ static raft_id find_successor(const struct raft *r, enum mesh_age age, const str
     return 0;
 }
 
-static bool tolerates_fewer_failures(const struct raft *r, enum mesh_age age, const struct mesh_voters *next)
+static bool tolerates_fewer_failures(const struct raft *r, enum mesh_age age,
+                                     const struct mesh_voters *next)
 {
     static const struct mesh whole;
     const struct mesh_voters now = writable_voters(r, raft_in_force(r));
@@ -133,11 +135,12 @@ int raft_check_links_of_learner(const struct raft *r, raft_id id, struct raft_re
     v.ids[v.count++] = id;
     v.need = (membership_voters(raft_in_force(r)) + 1) / 2 + 1;
     return tolerates_fewer_failures(r, MESH_NOW, &v)
-               ? refuse_naming_link(r, &v, id, tolerates_fewer_failures(r, MESH_LASTING, &v),
-                        "@ cannot reach @, so the cluster would tolerate fewer failures "
-                        "with "
-                        "a new voter. Node # is a learner until that link is repaired",
-                        why)
+               ? refuse_naming_link(
+                     r, &v, id, tolerates_fewer_failures(r, MESH_LASTING, &v),
+                     "@ cannot reach @, so the cluster would tolerate fewer failures "
+                     "with "
+                     "a new voter. Node # is a learner until that link is repaired",
+                     why)
                : 0;
 }
 
@@ -150,10 +153,11 @@ int reach_check_change(const struct raft *r, const struct raft_change *c,
         return raft_check_links_of_learner(r, c->id, why);
     }
     if (!membership_is_voter(next, r->config.id) && v.count && !find_successor(r, MESH_NOW, &v)) {
-        return refuse_naming_link(r, &v, v.ids[0], !find_successor(r, MESH_LASTING, &v),
-                      "@ cannot reach @, so no voter would have a majority without this "
-                      "leader: repair that link first",
-                      why);
+        return refuse_naming_link(
+            r, &v, v.ids[0], !find_successor(r, MESH_LASTING, &v),
+            "@ cannot reach @, so no voter would have a majority without this "
+            "leader: repair that link first",
+            why);
     }
     return 0;
 }

@@ -52,7 +52,8 @@ void replication_commit(struct raft *r)
 static void record_commit_sent(const struct raft *r, struct progress *p, raft_index commit)
 {
     p->commit_sent = commit;
-    if (p->removal_index && p->removal_sent_seq == 0 && p->match >= p->removal_index && commit >= p->removal_index) {
+    if (p->removal_index && p->removal_sent_seq == 0 && p->match >= p->removal_index &&
+        commit >= p->removal_index) {
         p->removal_sent_seq = r->seq;
     }
 }

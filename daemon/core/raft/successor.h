@@ -12,7 +12,7 @@ struct successor_host {    /* what a voter offers to the applications of the lea
     bool is_full;          /* its disk is full, so it would hand over again */
     bool is_drained;
     uint32_t failed_applications; /* the number of applications that have failed there */
-    bool has_lost;       /* an application has recently ended there while the voter led */
+    bool has_lost;                /* an application has recently ended there while the voter led */
     uint32_t lost_ms_ago;
     uint64_t stray_weight; /* the weight of the applications that no other voter has */
     uint32_t priority;
@@ -24,10 +24,10 @@ struct successor { /* a voter that answers, and can write */
     bool has_space;      /* it has disk space beyond raftd's reserve */
     bool is_damaged;     /* its state on disk is damaged, so it could not send a snapshot */
     struct successor_host host;
-    uint32_t reachable_voters;    /* the number of voters that it has links with */
-    bool has_declined; /* it has just failed to take over, so it may be failing itself */
-    uint32_t cut_off_weight;  /* the weight of the members that would be cut off from it */
-    bool is_requester;    /* the command was given there, so that host may be about to restart */
+    uint32_t reachable_voters; /* the number of voters that it has links with */
+    bool has_declined;         /* it has just failed to take over, so it may be failing itself */
+    uint32_t cut_off_weight;   /* the weight of the members that would be cut off from it */
+    bool is_requester; /* the command was given there, so that host may be about to restart */
     uint64_t slowness; /* the time until it can lead, in steps */
     raft_index match;
 };

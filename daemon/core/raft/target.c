@@ -150,7 +150,7 @@ void raft_set_damaged(struct raft *r, raft_id id, bool is_damaged)
 }
 
 static struct successor successor_facts(const struct raft *r, const struct transfer *t,
-                                 const struct progress *p)
+                                        const struct progress *p)
 {
     struct raft_reason why;
 
@@ -228,7 +228,8 @@ bool target_is_quicker(const struct raft *r, const struct progress *next, const 
     if (slowness(r, next) >= slowness(r, p)) {
         return false;
     }
-    const struct successor both[] = {successor_facts(r, &r->transfer, p), successor_facts(r, &r->transfer, next)};
+    const struct successor both[] = {successor_facts(r, &r->transfer, p),
+                                     successor_facts(r, &r->transfer, next)};
     return successor_choose(both, 2, r->had_application)->id == next->id;
 }
 

@@ -150,7 +150,8 @@ static void limit_waits(struct raft *r, const struct raft_transfer *request)
  * ones. */
 static mono_ms resume_claims(struct raft *r, mono_ms end)
 {
-    const mono_ms run_out = r->claim_issued_until - min_u64(r->claim_issued_until, TRANSFER_LEAD_MS);
+    const mono_ms run_out =
+        r->claim_issued_until - min_u64(r->claim_issued_until, TRANSFER_LEAD_MS);
 
     r->transfer.claims_end = mono_later(end, r->claim_issued_until);
     return mono_later(end, mono_earlier(run_out, r->transfer.stop_by));
@@ -223,8 +224,8 @@ void transfer_request(struct raft *r, const struct raft_transfer *request)
 
 /* Starts an urgent handover. What this leader has sent is on other disks, and a voter that has all
  * of it can lead without waiting for an election timeout. Writes are refused meanwhile.
- * change_check_allowed() is not needed, because the target is asked to stand only if its log has any
- * uncommitted change too. */
+ * change_check_allowed() is not needed, because the target is asked to stand only if its log has
+ * any uncommitted change too. */
 bool transfer_start_urgent(struct raft *r, const char *reason, uint64_t number)
 {
     mono_ms deadline = r->now + target_heard_window(r);

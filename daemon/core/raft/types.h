@@ -114,8 +114,8 @@ static inline bool raft_can_write(enum raft_ability ability)
 
 struct raft_tally { /* counts of voters by their ability */
     uint32_t reachable;
-    uint32_t writable;  /* those for which raft_can_write() holds */
-    uint32_t healthy; /* fully healthy; only these count as a reserve for a failure */
+    uint32_t writable; /* those for which raft_can_write() holds */
+    uint32_t healthy;  /* fully healthy; only these count as a reserve for a failure */
 };
 void raft_tally_add(struct raft_tally *t, enum raft_ability ability);
 
@@ -125,7 +125,7 @@ enum raft_change_kind {
     RAFT_CHANGE_PROMOTE, /* learner to voter */
     RAFT_CHANGE_DEMOTE,  /* voter to learner, without automatic promotion */
     RAFT_CHANGE_REMOVE,
-    RAFT_CHANGE_ADDRESS, /* new address; a member that had it gets the old one in exchange */
+    RAFT_CHANGE_ADDRESS,       /* new address; a member that had it gets the old one in exchange */
     RAFT_CHANGE_ACCEPT_INVITE, /* an invitation gets a store, and is a member from then on */
     RAFT_CHANGE_COUNT,
 };

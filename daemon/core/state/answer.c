@@ -10,8 +10,8 @@ struct state_kv answer_key(const struct state_answer *a, uint32_t number)
     return kv_view(a->keys[number].item);
 }
 
-/* Makes room for one more item like mem_grow(), for a list whose first ANSWER_INLINE_MAX items are in the
- * inline array `few`. Returns the list's new address. */
+/* Makes room for one more item like mem_grow(), for a list whose first ANSWER_INLINE_MAX items are
+ * in the inline array `few`. Returns the list's new address. */
 static void *grow(void *items, void *few, uint32_t count, uint32_t *capacity, size_t size)
 {
     if (*capacity) {

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "core/state/internal.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 #include "core/state/rows.h"
 
 struct audit {

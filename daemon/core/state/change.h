@@ -20,8 +20,9 @@ struct change {
 
 /* returns an item that has the changed key */
 const struct kv_item *change_key(const struct change *change);
-struct kv_item *change_unknown_version(const uint8_t *key,
-                               uint16_t key_size); /* returns a key-only item; one reference */
+struct kv_item *
+change_unknown_version(const uint8_t *key,
+                       uint16_t key_size); /* returns a key-only item; one reference */
 void change_summarize(const struct change *change, struct summary *summary);
 void change_done(const struct change *change);
 

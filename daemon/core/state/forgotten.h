@@ -1,5 +1,5 @@
-/* forgotten.h - the records of `raftctl forget`. Each is an internal key (own.h) without a lease.
- * It makes each node drop its history of the lock from before the record's revision.
+/* forgotten.h - the records of `raftctl forget`. Each is an internal key (internal_keys.h) without
+ * a lease. It makes each node drop its history of the lock from before the record's revision.
  *
  * Threads: that of the state. */
 #ifndef RAFTD_CORE_STATE_FORGOTTEN_H

@@ -164,8 +164,8 @@ static const struct change *change_of(const struct history *h, const struct drop
 static struct dropped_revision dropped_revision_of(const struct history *h, uint64_t revision)
 {
     struct dropped_revision c = {.revision = revision,
-                          .first = revision < h->oldest ? remains_seek(&h->remains, revision)
-                                                        : history_seek(h, revision)};
+                                 .first = revision < h->oldest ? remains_seek(&h->remains, revision)
+                                                               : history_seek(h, revision)};
 
     for (const struct change *change; (change = change_of(h, &c, c.count)) != NULL; c.count++) {
         if (c.count == REMAINS_CHANGES_MAX) {
@@ -207,8 +207,9 @@ static bool is_replaced(const struct change *change, const struct summary *summa
 
 static struct kv_item *keep_version(struct kv_item *item, bool is_kept)
 {
-    return is_kept || !item || item->version == 0 ? kv_ref(item)
-                                                  : change_unknown_version(item->key, item->key_size);
+    return is_kept || !item || item->version == 0
+               ? kv_ref(item)
+               : change_unknown_version(item->key, item->key_size);
 }
 
 /* Adds the changes of revision `c` to the remains, with their previous values if `bytes` covers
@@ -216,7 +217,7 @@ static struct kv_item *keep_version(struct kv_item *item, bool is_kept)
  * no memory, and afterwards no watch can use it. If the revision has only one change, the summary
  * names that change, so no search is needed. */
 static void keep_revision(struct remains *r, const struct history *h, const struct summary *summary,
-                 const struct dropped_revision *c, uint32_t bytes)
+                          const struct dropped_revision *c, uint32_t bytes)
 {
     for (uint32_t i = 0; i < c->count && bytes > 0; i++) {
         const struct change *change = change_of(h, c, i);

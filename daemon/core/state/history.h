@@ -1,8 +1,8 @@
 /* history.h - the latest changes of keys, for watches and for reads at an earlier revision.
  *
- * The history is not replicated, so each node has a different part of it (saved.h keeps it across a
- * restart). It has all changes from the revision `oldest` on. Changes are numbered in the order in
- * which they happened. Only for this directory.
+ * The history is not replicated, so each node has a different part of it (saved_history.h keeps it
+ * across a restart). It has all changes from the revision `oldest` on. Changes are numbered in the
+ * order in which they happened. Only for this directory.
  *
  * Threads: one history, one thread. Ownership: a change has a reference to each of its items. */
 #ifndef RAFTD_CORE_STATE_HISTORY_H
@@ -21,9 +21,9 @@ struct history {
     struct summary dropped; /* summary of the changes before `oldest` */
     /* summary of those before `newest`, for a state that is rebuilt from its rows */
     struct summary earlier;
-    uint64_t summarized_end;         /* the number of the first change that `earlier` lacks */
-    struct remains remains; /* collects dropped changes, until history_remains() thins them out */
-    uint64_t bytes_since_selection;    /* bytes dropped since the remains were last thinned out */
+    uint64_t summarized_end; /* the number of the first change that `earlier` lacks */
+    struct remains remains;  /* collects dropped changes, until history_remains() thins them out */
+    uint64_t bytes_since_selection; /* bytes dropped since the remains were last thinned out */
 };
 
 /* Empties the history and frees its memory. The history then begins with this revision. */

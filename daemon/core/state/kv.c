@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "base/mem.h"
 #include "base/minmax.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 static const uint64_t KEY_SEED = 0x6b65792d726f7731U; /* never change it: the digest is stored */
 
@@ -134,13 +134,14 @@ struct subtree_sum {
 static const struct subtree_sum NO_KEYS = {.oldest = UINT64_MAX};
 
 /* Returns `sum` with the item and one of its subtrees added. `tree` may be NULL. */
-static struct subtree_sum sum_with(struct subtree_sum sum, const struct kv_item *item, const struct kv_item *tree)
+static struct subtree_sum sum_with(struct subtree_sum sum, const struct kv_item *item,
+                                   const struct kv_item *tree)
 {
     uint64_t oldest = tree && tree->tree_oldest < item->create_revision ? tree->tree_oldest
                                                                         : item->create_revision;
 
     return (struct subtree_sum){.oldest = min_u64(oldest, sum.oldest),
-                        .count = sum.count + 1 + (tree ? tree->tree_count : 0)};
+                                .count = sum.count + 1 + (tree ? tree->tree_count : 0)};
 }
 
 static void sum_up(struct kv_item *item)
@@ -286,7 +287,8 @@ uint64_t kv_count_in(const struct kv_map *m, const struct span *span)
 uint64_t kv_count_internal(const struct kv_map *m, const struct span *span)
 {
     uint8_t end[STATE_KEY_MAX];
-    struct span own = span_of_prefix((const uint8_t *)INTERNAL_PREFIX, sizeof INTERNAL_PREFIX - 1, end);
+    struct span own =
+        span_of_prefix((const uint8_t *)INTERNAL_PREFIX, sizeof INTERNAL_PREFIX - 1, end);
 
     if (span && !span_has(span, own.key, own.key_size)) {
         return 0; /* no client's span may begin among the internal keys */

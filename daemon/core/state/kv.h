@@ -2,15 +2,15 @@
  *
  * It is a red-black tree: a write takes O(log n), and listing k keys takes O(log n + k). Counting
  * the keys of a span, or finding its oldest key, takes O(log n). A second tree finds the keys of a
- * lease, and line.h finds the candidates of a lock. Each write also updates two sums: the size of
- * the map, which the quota limits, and the digest of all keys. Only for this directory.
+ * lease, and queue_index.h finds the candidates of a lock. Each write also updates two sums: the
+ * size of the map, which the quota limits, and the digest of all keys. Only for this directory.
  *
  * Threads: one map, one thread. Ownership: an item is one version of a key, and never changes. The
  * map, the history and answers share it by counting references. */
 #ifndef RAFTD_CORE_STATE_KV_H
 #define RAFTD_CORE_STATE_KV_H
 
-#include "core/state/line.h"
+#include "core/state/queue_index.h"
 
 struct kv_item {
     RB_ENTRY(kv_item) lease_link;
@@ -31,8 +31,8 @@ uint64_t kv_hash(const struct state_kv *kv);            /* returns the key's par
 struct kv_item *kv_item_new(const struct state_kv *kv); /* copies `kv`; returns one reference */
 struct kv_item *kv_ref(struct kv_item *item);           /* NULL returns NULL */
 void kv_unref(struct kv_item *item);                    /* NULL is allowed */
-void kv_prefetch(const struct kv_item *item); /* prepares for kv_unref(); NULL is allowed */
-bool kv_is_internal(const struct kv_item *item);   /* true for an internal key (own.h) */
+void kv_prefetch(const struct kv_item *item);    /* prepares for kv_unref(); NULL is allowed */
+bool kv_is_internal(const struct kv_item *item); /* true for an internal key (internal_keys.h) */
 const uint8_t *kv_value(const struct kv_item *item);
 struct state_kv kv_view(const struct kv_item *item);
 uint64_t kv_cost(const struct kv_item *item); /* its part of kv_map.bytes; NULL: 0 */
@@ -73,7 +73,7 @@ struct kv_item *kv_previous_in(struct kv_item *item, const struct span *span);
  * wins. */
 struct kv_item *kv_oldest_in(const struct kv_map *m, const struct span *span);
 uint64_t kv_count_in(const struct kv_map *m, const struct span *span);
-/* counts internal keys (own.h); `span` may be NULL */
+/* counts internal keys (internal_keys.h); `span` may be NULL */
 uint64_t kv_count_internal(const struct kv_map *m, const struct span *span);
 
 /* Replaces one version of a key by another. `old` is NULL for a new key, and `item` is NULL for a

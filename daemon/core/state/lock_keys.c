@@ -1,6 +1,6 @@
 #include "core/state/lock_keys.h"
 
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 enum { PREFIX_MAX = sizeof INTERNAL_PREFIX "forgot-" - 1 };
 static_assert(PREFIX_MAX + STATE_NAME_MAX <= STATE_SHORT_KEY_MAX, "each lock can have these keys");

@@ -1,5 +1,5 @@
-/* lock_keys.h - the internal keys (own.h) that consist of a prefix and the name of a lock. Only for
- * this directory. Threads: that of the state. */
+/* lock_keys.h - the internal keys (internal_keys.h) that consist of a prefix and the name of a
+ * lock. Only for this directory. Threads: that of the state. */
 #ifndef RAFTD_CORE_STATE_LOCK_KEYS_H
 #define RAFTD_CORE_STATE_LOCK_KEYS_H
 

@@ -1,5 +1,6 @@
 /* pauses.h - the record of `raftctl pause`, which binds a lock to one member or to none. It is an
- * internal key (own.h) without a lease. It never decides whether a candidate holds the lock.
+ * internal key (internal_keys.h) without a lease. It never decides whether a candidate holds the
+ * lock.
  *
  * Names have 1 to STATE_NAME_MAX bytes. Threads: that of the state. Ownership: a record borrows its
  * name from the caller, or in pauses_each() from the state. */

@@ -27,8 +27,8 @@ static bool holds_for(const struct state *s, const struct state_compare *c,
 
     *actual = found[c->type];
     if (c->type == STATE_COMPARE_VALUE) {
-        return item && relation_holds(c->relation,
-                                      key_compare(kv.value, kv.value_size, c->value, c->value_size));
+        return item && relation_holds(c->relation, key_compare(kv.value, kv.value_size, c->value,
+                                                               c->value_size));
     }
     return relation_holds(c->relation, TREE_ORDER((int64_t)*actual, (int64_t)c->number));
 }

@@ -72,7 +72,8 @@ static int sort_first(struct txn_run *r, const struct state_op *op, struct answe
         if (is_before(op, key.item, keys[0].item)) {
             keys[i] = keys[0];
             sift(op, keys, min_u32(i, wanted), 0, key);
-            code = count_skipped_keys(r, i < wanted ? 0 : STATE_EXAMINED_PASSED - 1); /* the rest of its cost */
+            code = count_skipped_keys(
+                r, i < wanted ? 0 : STATE_EXAMINED_PASSED - 1); /* the rest of its cost */
         }
     }
     return code;
@@ -97,7 +98,7 @@ static bool is_within_limit(const struct txn_run *r, const struct state_op *op,
 }
 
 static int consider_item(struct txn_run *r, const struct state_op *op, struct kv_item *item,
-                    const struct answer_step *step, uint64_t cost_in_entry)
+                         const struct answer_step *step, uint64_t cost_in_entry)
 {
     const struct state_query *q = &op->query;
     uint32_t sorted_bytes = q->sort == STATE_BY_VALUE ? item->value_size : 0;
@@ -214,7 +215,8 @@ static int find_present(struct txn_run *r, const struct state_op *op, const stru
     }
     struct kv_item *oldest = wants_only_oldest(op) ? kv_oldest_in(map, page) : NULL;
 
-    if (oldest && !kv_is_internal(oldest)) { /* if it has changed since, find_replaced() has found it */
+    if (oldest &&
+        !kv_is_internal(oldest)) { /* if it has changed since, find_replaced() has found it */
         return consider_item(r, op, oldest, step, 0);
     }
     for (struct kv_item *item = is_backwards ? kv_last_in(map, page) : kv_first_in(map, page);

@@ -1,5 +1,5 @@
-/* runs.h - the record of a job's last run, for `raftctl once`. It is an internal key (own.h)
- * without a lease, and has the name of the job's lock.
+/* runs.h - the record of a job's last run, for `raftctl once`. It is an internal key
+ * (internal_keys.h) without a lease, and has the name of the job's lock.
  *
  * Names have 1 to STATE_NAME_MAX bytes. Threads: that of the state. Ownership: a record that was
  * read borrows from the state until its next change. */
@@ -20,8 +20,10 @@ enum run_phase { /* the numbers are stored */
 struct run_times { /* milliseconds since 1970, by the clocks of clients. See core/native/period.h */
     uint64_t fired;     /* when the timer fired */
     uint64_t counts_at; /* a time in the period for which the run counts */
-    uint64_t skew_seen_at;     /* when a client with a very different clock found this run; 0: none has */
-    uint64_t ahead_clock_at;     /* the last time of a clock that is known to be far ahead; 0: none is */
+    uint64_t
+        skew_seen_at; /* when a client with a very different clock found this run; 0: none has */
+    uint64_t
+        ahead_clock_at; /* the last time of a clock that is known to be far ahead; 0: none is */
     bool changed_clock; /* the run before it had a very different clock */
 };
 

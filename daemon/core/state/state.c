@@ -296,7 +296,8 @@ void state_forget_requests(struct state *s, uint32_t node, struct state_rows *ro
     }
 }
 
-bool state_find_result(const struct state *s, const struct request_id *id, struct state_result *result)
+bool state_find_result(const struct state *s, const struct request_id *id,
+                       struct state_result *result)
 {
     return id->node != 0 && window_check(&s->windows, id, result) == WINDOW_REPEATED;
 }
@@ -388,14 +389,15 @@ uint64_t state_leases(const struct state *s)
 }
 
 bool state_lock_queue_from(const struct state *s, const void *name, size_t name_size,
-                     struct state_lock_queue *out)
+                           struct state_lock_queue *out)
 {
     const struct queue_index_head head = queue_index_from(&s->map.lock_queues, name, name_size);
 
     if (head.first) {
         *out = (struct state_lock_queue){.first = kv_view(head.first),
-                                   .name_size = (uint16_t)(candidate_prefix_size(head.first) - 1),
-                                   .length = head.length};
+                                         .name_size =
+                                             (uint16_t)(candidate_prefix_size(head.first) - 1),
+                                         .length = head.length};
     }
     return head.first != NULL;
 }
@@ -412,8 +414,9 @@ struct state_lock_queue state_lock_queue(const struct state *s, const void *name
 static bool neighbour(const struct state *s, const struct kv_item *item, bool is_ahead,
                       struct state_kv *out)
 {
-    const struct kv_item *next =
-        candidate_prefix_size(item) ? queue_index_neighbour(&s->map.lock_queues, item, is_ahead) : NULL;
+    const struct kv_item *next = candidate_prefix_size(item)
+                                     ? queue_index_neighbour(&s->map.lock_queues, item, is_ahead)
+                                     : NULL;
 
     if (next) {
         *out = kv_view(next);
@@ -421,12 +424,14 @@ static bool neighbour(const struct state *s, const struct kv_item *item, bool is
     return next != NULL;
 }
 
-bool state_candidate_before(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+bool state_candidate_before(const struct state *s, const void *key, size_t key_size,
+                            struct state_kv *out)
 {
     return neighbour(s, kv_find(&s->map, key, key_size), true, out);
 }
 
-bool state_candidate_after(const struct state *s, const void *key, size_t key_size, struct state_kv *out)
+bool state_candidate_after(const struct state *s, const void *key, size_t key_size,
+                           struct state_kv *out)
 {
     return neighbour(s, kv_find(&s->map, key, key_size), false, out);
 }

@@ -119,7 +119,8 @@ void state_forget_requests(struct state *s, uint32_t node, struct state_rows *ro
 
 /* Finds the result of a request that was already applied. Returns false if the request is not in
  * its origin's window of recent results. */
-bool state_find_result(const struct state *s, const struct request_id *id, struct state_result *result);
+bool state_find_result(const struct state *s, const struct request_id *id,
+                       struct state_result *result);
 
 /* ---- Reading; results borrow from the state until its next change ---- */
 
@@ -182,15 +183,17 @@ struct state_lock_queue {
 uint16_t state_candidate_prefix(const struct state_kv *kv);
 /* Finds the first lock queue with this name or a higher one. Returns false if there is none. */
 bool state_lock_queue_from(const struct state *s, const void *name, size_t name_size,
-                     struct state_lock_queue *out);
+                           struct state_lock_queue *out);
 struct state_lock_queue state_lock_queue(const struct state *s, const void *name,
-                             size_t name_size); /* all zeros if the lock has no queue */
+                                         size_t name_size); /* all zeros if the lock has no queue */
 /* Finds the candidate directly before `key` in its lock's queue. Returns false if there is none, or
  * if the key is not a candidate's. */
-bool state_candidate_before(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
+bool state_candidate_before(const struct state *s, const void *key, size_t key_size,
+                            struct state_kv *out);
 /* Finds the candidate directly after `key` in its lock's queue. Returns false if there is none, or
  * if the key is not a candidate's. */
-bool state_candidate_after(const struct state *s, const void *key, size_t key_size, struct state_kv *out);
+bool state_candidate_after(const struct state *s, const void *key, size_t key_size,
+                           struct state_kv *out);
 uint64_t state_lock_queue_count(const struct state *s);
 
 struct state_history {
@@ -208,7 +211,7 @@ uint64_t state_term(const struct state *s);  /* of that entry */
 /* Returns the size that the quota limits: all keys and values, plus a fixed cost for each key and
  * lease. */
 uint64_t state_bytes(const struct state *s);
-uint64_t state_keys(const struct state *s); /* does not count internal keys (own.h) */
+uint64_t state_keys(const struct state *s); /* does not count internal keys (internal_keys.h) */
 /* Returns a hash of everything that is replicated: keys, leases, revision and request windows. It
  * is equal on all nodes at the same index. */
 uint64_t state_digest(const struct state *s);

@@ -11,7 +11,7 @@
  * change with a new format number.
  *
  * In a snapshot for a member, rows with the key STREAM_HISTORY follow the others. Their
- * values together are the sender's summary and its history, without an owner (saved.h).
+ * values together are the sender's summary and its history, without an owner (saved_history.h).
  *
  * A backup has one more piece, the origin, before the head:
  *   origin u8 format, u32 node id, 16 bytes cluster id, u64 created (ms since 1970),

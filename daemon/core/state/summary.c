@@ -143,7 +143,8 @@ static uint32_t seek(const struct summary *s, const struct padded_key *key)
     return low > 0 && part_has(&s->table->parts[low - 1], key) ? low - 1 : low;
 }
 
-static void merge_into_part(struct summary_part *part, const struct summary_part *next, uint8_t common)
+static void merge_into_part(struct summary_part *part, const struct summary_part *next,
+                            uint8_t common)
 {
     part->size = (uint8_t)min_u64(common, part->size);
     part->revision = max_u64(next->revision, part->revision);
@@ -177,7 +178,8 @@ static void merge(struct summary *s)
 }
 
 /* Returns the index of the part that covers the key, and adds such a part if there is none. */
-__attribute__((noinline)) static uint16_t find_or_add_part(struct summary *s, const struct padded_key *key)
+__attribute__((noinline)) static uint16_t find_or_add_part(struct summary *s,
+                                                           const struct padded_key *key)
 {
     struct summary_part *parts = s->table->parts;
 
@@ -228,7 +230,8 @@ static uint32_t seek_end(const struct summary *s, const struct span *span)
         return s->count;
     }
     size_t size = span->end_size;
-    const struct padded_key end = size ? padded_key_of(span->end, size) : padded_key_of(span->key, span->key_size);
+    const struct padded_key end =
+        size ? padded_key_of(span->end, size) : padded_key_of(span->key, span->key_size);
     /* Otherwise a key of the span may equal the span's end after truncation. */
     bool is_excluded = size > 0 && size <= SUMMARY_KEY_SIZE && span->end[size - 1] != 0;
     uint32_t at = seek(s, &end);

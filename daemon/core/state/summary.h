@@ -1,5 +1,5 @@
-/* summary.h - where keys have changed, in bounded memory: what is known of the changes that have left
- * the history. It may report a change that did not happen, but it never hides one.
+/* summary.h - where keys have changed, in bounded memory: what is known of the changes that have
+ * left the history. It may report a change that did not happen, but it never hides one.
  *
  * It is a sorted table of disjoint parts. A part is a key or a prefix, with the last revision that
  * changed a key in it. Only the first SUMMARY_KEY_SIZE bytes of a key count. In a full table, the
@@ -28,7 +28,8 @@ struct summary summary_copy(const struct summary *s);
 void summary_record(struct summary *s, const uint8_t *key, size_t key_size, uint64_t revision);
 /* Returns true if it is certain that no key in the span has changed in this revision or a later
  * one. */
-bool summary_is_unchanged_since(const struct summary *s, const struct span *span, uint64_t revision);
+bool summary_is_unchanged_since(const struct summary *s, const struct span *span,
+                                uint64_t revision);
 /* Writes the revision of each part of the summary to `out`, in rising order, and returns their
  * number. */
 uint32_t summary_revisions(const struct summary *s, uint64_t out[SUMMARY_PARTS_MAX]);

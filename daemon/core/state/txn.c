@@ -121,7 +121,8 @@ static int op_check(const struct state_op *op)
     }
 #pragma GCC unroll 16
     for (const struct op_number_field *n = numbers; n < numbers + NUMBERS; n++) {
-        err = !err && shape->fields & n->field ? check_range(number_get(op, n), n->min, n->max) : err;
+        err =
+            !err && shape->fields & n->field ? check_range(number_get(op, n), n->min, n->max) : err;
     }
     return err;
 }

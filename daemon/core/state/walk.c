@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/mem.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 static const struct state_txn *descend(struct txn_walk *w)
 {

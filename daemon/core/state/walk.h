@@ -18,8 +18,9 @@ struct txn_walk {
 /* Decodes a transaction into `*txn` and descends into it, so that walk_next() returns the
  * operations of both its branches next. Returns 0 or a negative code. */
 int walk_enter(struct txn_walk *w, const void *data, size_t size, const struct state_txn **txn);
-void walk_choose(struct txn_walk *w, bool compares_hold); /* limits the current level to one branch */
-const struct state_op *walk_next(struct txn_walk *w);     /* NULL: there are no more */
+void walk_choose(struct txn_walk *w,
+                 bool compares_hold);                 /* limits the current level to one branch */
+const struct state_op *walk_next(struct txn_walk *w); /* NULL: there are no more */
 void walk_done(struct txn_walk *w);
 
 enum {
@@ -32,14 +33,15 @@ enum state_growth {
     /* by internal flags, the host in a job's record, or not at all */
     STATE_GROWS_BY_FLAGS,
     STATE_GROWS_BY_CANDIDATE, /* by a lock candidate's key or lease */
-    STATE_GROWS_BY_SESSION,    /* by a lone grant: a client of etcd may want a lock */
-    STATE_GROWS_FOR_LONG,      /* by a lone grant with a longer TTL, or a new record */
+    STATE_GROWS_BY_SESSION,   /* by a lone grant: a client of etcd may want a lock */
+    STATE_GROWS_FOR_LONG,     /* by a lone grant with a longer TTL, or a new record */
     STATE_GROWS_BY_KEY,
 };
 
 struct state_txn_effects { /* what a transaction may do, in any branch */
     bool writes;
-    bool grows; /* it may make the state larger, by more than the few internal keys of own.h */
+    bool
+        grows; /* it may make the state larger, by more than the few internal keys of internal_keys.h */
     bool revokes;
     enum state_growth growth;
 };

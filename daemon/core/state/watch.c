@@ -5,14 +5,14 @@
 
 #include "base/minmax.h"
 #include "core/state/internal.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 #include "core/state/span_index.h"
 
 TAILQ_HEAD(watch_queue, watch);
 
-struct watch_group {                      /* the watches with equal spans */
+struct watch_group {                /* the watches with equal spans */
     struct span span;               /* first, so that the index finds the group */
-    uint64_t unchanged_from;                 /* no change from this number on is in the span */
+    uint64_t unchanged_from;        /* no change from this number on is in the span */
     uint64_t last_put, last_delete; /* revisions */
     struct watch_queue idle;
     uint32_t count;
@@ -79,7 +79,8 @@ static bool passes_filters(const struct watch *w, const struct change *change)
 
 /* ---- Opening and closing ---- */
 
-static struct watch_group *group_new(struct watch_set *set, const struct span *span, bool is_lock_queue)
+static struct watch_group *group_new(struct watch_set *set, const struct span *span,
+                                     bool is_lock_queue)
 {
     struct watch_group *g = mem_zalloc(sizeof *g + span->key_size + span->end_size);
 
@@ -100,7 +101,8 @@ static void start_at(struct watch *w, const struct history *h, uint64_t revision
     w->next = revision;
     w->last = 0;
     w->at = history_seek(h, revision);
-    enqueue(w, revision < h->oldest || w->at < w->group->unchanged_from ? &w->set->ready : &w->group->idle);
+    enqueue(w, revision < h->oldest || w->at < w->group->unchanged_from ? &w->set->ready
+                                                                        : &w->group->idle);
 }
 
 /* Returns true if a watch on this span counts for watch_count(). A watch on an internal key does
@@ -113,7 +115,8 @@ static bool is_counted(const struct span *span)
 struct watch *watch_open(struct watch_set *set, const struct watch_options *options)
 {
     rd_assert(set->history->newest > 0);
-    struct watch_group *g = (void *)span_index_find(&set->groups[options->is_lock_queue], options->span);
+    struct watch_group *g =
+        (void *)span_index_find(&set->groups[options->is_lock_queue], options->span);
     struct watch *w = mem_alloc(sizeof *w);
 
     *w = (struct watch){.set = set,
@@ -250,8 +253,10 @@ static bool is_only_missed_change(const struct watch *w, const struct kv_item *i
  * entries. */
 static bool is_before_loss(const struct state *s, uint64_t revision)
 {
-    const struct kv_item *record = kv_find(&s->map, INTERNAL_LOSS_KEY, sizeof INTERNAL_LOSS_KEY - 1);
-    struct cursor value = cursor_over(record ? kv_value(record) : NULL, record ? record->value_size : 0);
+    const struct kv_item *record =
+        kv_find(&s->map, INTERNAL_LOSS_KEY, sizeof INTERNAL_LOSS_KEY - 1);
+    struct cursor value =
+        cursor_over(record ? kv_value(record) : NULL, record ? record->value_size : 0);
 
     (void)cursor_u64(&value);
     return revision < cursor_u64(&value) || revision + s->index < s->revision;

@@ -6,10 +6,10 @@
  *   ready   it may have something to read. watch_take_ready() returns it once
  *   taken   its owner calls watch_read() at its own pace, until the watch is idle again
  *
- * A watch passes revisions that the history lacks, if its keys are known not to have changed in them:
- * from the summary (summary.h), or from the version of its one key. If that key has changed only once
- * since its creation, this version is the missing event. If the keys changed only in the first of these
- * revisions, the events come from the remains (remains.h).
+ * A watch passes revisions that the history lacks, if its keys are known not to have changed in
+ * them: from the summary (summary.h), or from the version of its one key. If that key has changed
+ * only once since its creation, this version is the missing event. If the keys changed only in the
+ * first of these revisions, the events come from the remains (remains.h).
  *
  * Watches belong to one node, and are not replicated. They need level 2.
  * Threads: that of the state. Ownership: the set owns its watches. */
@@ -26,9 +26,9 @@ struct watch_options {
     bool no_puts, no_deletes;
     bool needs_deleted; /* it is cancelled at a delete whose previous version is not known */
     /* The span is the single key NAME/, and stands for the candidates of the lock NAME
-     * (state_lock_queue). For the filters, a put that takes a key out of the queue is a delete. Such a
-     * watch is only for waking up: after a snapshot it is ready, but its events may lack a key that
-     * has left the queue. */
+     * (state_lock_queue). For the filters, a put that takes a key out of the queue is a delete.
+     * Such a watch is only for waking up: after a snapshot it is ready, but its events may lack a
+     * key that has left the queue. */
     bool is_lock_queue;
     uint64_t token; /* chosen by the owner, and returned by watch_take_ready() */
 };

@@ -85,7 +85,7 @@ static bool id_is_valid(const struct request_id *id)
 }
 
 enum window_decision window_check(const struct window_set *set, const struct request_id *id,
-                                 struct state_result *first)
+                                  struct state_result *first)
 {
     const struct window *w = set_find(set, id->node);
 

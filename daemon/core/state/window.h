@@ -39,7 +39,7 @@ enum window_decision {
 /* Returns whether a request is new, repeated, too old or invalid, and changes nothing. `*first` is
  * set only for WINDOW_REPEATED. */
 enum window_decision window_check(const struct window_set *set, const struct request_id *id,
-                                 struct state_result *first);
+                                  struct state_result *first);
 
 /* Remembers the result of a request that window_check() called NEW (asserted). Forgets results
  * below the new floor, and returns that floor. */

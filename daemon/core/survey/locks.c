@@ -4,9 +4,9 @@
 
 #include "base/minmax.h"
 #include "core/native/lock.h"
-#include "core/node/locks/lock_verdict.h"
-#include "core/state/own.h"
-#include "core/survey/look.h"
+#include "core/node/locks/lock_analysis.h"
+#include "core/state/internal_keys.h"
+#include "core/survey/scan_context.h"
 
 struct lock { /* all that the adapter needs to know of one lock */
     const struct lock_facts *facts;
@@ -59,7 +59,8 @@ static struct lock lock_of(const struct scan_context *l, const struct lock_facts
                      .reported = status_record_facts(&note),
                      .flags = note.flags,
                      .is_listed = is_listed(l, f->name),
-                     .is_supervised = note.flags & (CANDIDATE_SERVICE | CANDIDATE_STARTS) || note.setup_hash,
+                     .is_supervised =
+                         note.flags & (CANDIDATE_SERVICE | CANDIDATE_STARTS) || note.setup_hash,
                      .held_ms = log ? lock_change_age_ms(after - 1, l->in->wall_ms) : UINT32_MAX,
                      .end = log ? end_before(log, after) : nullptr};
     const struct node_member_health *member = scan_member(l, k.holder.member);
@@ -103,8 +104,8 @@ static enum service_ending ending_of(const struct lock *k, const struct lock_cha
 
 /* Feeds the end of one holder into the service's status. A holder whose lease has expired was last
  * known to run one TTL before that. */
-static void record_end(const struct scan_context *l, const struct lock *k, const struct lock_change *c,
-                     struct service_status *s)
+static void record_end(const struct scan_context *l, const struct lock *k,
+                       const struct lock_change *c, struct service_status *s)
 {
     const bool has_lost_lock =
         c->cause == LOCK_END_EXPIRED || (c->failure && c->failure->cause.code == CAUSE_CLAIM_LOST);
@@ -120,7 +121,8 @@ static void record_end(const struct scan_context *l, const struct lock *k, const
 
 /* Feeds the cause of the last holder's failure into the service record. If the holder gave none, as
  * with an etcd client, the cause is derived from how it left. */
-static void record_cause(const struct scan_context *l, const struct lock *k, struct service_record *r)
+static void record_cause(const struct scan_context *l, const struct lock *k,
+                         struct service_record *r)
 {
     const struct lock_change *c = k->end;
 
@@ -133,7 +135,7 @@ static void record_cause(const struct scan_context *l, const struct lock *k, str
                                                                               : CAUSE_OTHER};
 
         service_record_cause(r, c->failure ? &c->failure->cause : &implied, c->previous,
-                           lock_change_age_ms(c, l->in->wall_ms), scan_time(l));
+                             lock_change_age_ms(c, l->in->wall_ms), scan_time(l));
     }
 }
 
@@ -141,7 +143,7 @@ static void record_cause(const struct scan_context *l, const struct lock *k, str
  * new record gets only the last end, and only if the lock is free or the direct successor has not
  * been up yet. */
 static void record_ends(const struct scan_context *l, const struct lock *k, bool is_new,
-                      struct service_status *s)
+                        struct service_status *s)
 {
     const struct lock_change *first = k->end;
 
@@ -176,7 +178,8 @@ enum { RECORD_LAG_MS = SERVICE_REFRESH_MS + SCAN_INTERVAL_MS };
 /* Records the time of the holder's last renewal, which only the leader knows. A time that no leader
  * has updated for longer than the lease could last is dropped, because a leader of 0.9.0 reports
  * none. */
-static void record_renewal(const struct scan_context *l, const struct lock *k, struct service_status *s)
+static void record_renewal(const struct scan_context *l, const struct lock *k,
+                           struct service_status *s)
 {
     const uint64_t age_ms = k->lease ? node_lease_renewed_ms_ago(l->node, k->lease) : UINT64_MAX;
 
@@ -281,7 +284,8 @@ static enum service_phase phase_of_free(const struct lock *k, const struct lock_
 static struct service_standby standby_of(const struct scan_context *l, const struct lock *k,
                                          struct lock_standby standby)
 {
-    const struct status_record note = status_record_find(node_state(l->node), k->facts->name, standby.lease);
+    const struct status_record note =
+        status_record_find(node_state(l->node), k->facts->name, standby.lease);
     const struct instance_facts facts = status_record_facts(&note);
     const bool reports_failure = facts.has_ended && cause_is_failure(&facts.cause);
 
@@ -329,7 +333,8 @@ static struct lock_unready unfit_host(const struct scan_context *l, const struct
 
 /* While all hosts are out of the queue, records the reason of a host that cannot take the lock as
  * the cause of the outage, unless a run has failed since that reason appeared. */
-static void record_unfit_host(const struct scan_context *l, const struct lock *k, struct service_record *r)
+static void record_unfit_host(const struct scan_context *l, const struct lock *k,
+                              struct service_record *r)
 {
     const struct service_failure *failure = service_present_failure(r);
     const struct lock_unready host = unfit_host(l, k);
@@ -343,8 +348,8 @@ static void record_unfit_host(const struct scan_context *l, const struct lock *k
     }
 }
 
-/* Returns true if the holder may have ended with its member. A client that has gone to another member
- * shows that by keeping the lock for longer than its TTL. */
+/* Returns true if the holder may have ended with its member. A client that has gone to another
+ * member shows that by keeping the lock for longer than its TTL. */
 static bool may_have_ended(const struct scan_context *l, const struct lock *k)
 {
     const struct node_member_health *member = scan_member(l, k->holder.member);
@@ -352,7 +357,8 @@ static bool may_have_ended(const struct scan_context *l, const struct lock *k)
     return k->lease && member && member->silent_ms && member->silent_ms <= 1000 * k->lease->ttl_s;
 }
 
-static struct service_record *advance(const struct scan_context *l, const struct lock *k, uint64_t key)
+static struct service_record *advance(const struct scan_context *l, const struct lock *k,
+                                      uint64_t key)
 {
     const bool is_new = !services_get(l->services, key);
     struct service_record *r = services_open(l, key);
@@ -380,17 +386,17 @@ static const char *holder_text(const struct lock *k, const struct service_status
     return k->silent_ms ? "does not answer, and keeps the lock until its lease expires"
            : s->at[SERVICE_UNCONFIRMED_SINCE] != SERVICE_NEVER
                ? "has not renewed its lease under the present leader"
-           : k->holder.is_failing   ? "fails its check, and no other host is better"
+           : k->holder.is_failing        ? "fails its check, and no other host is better"
            : k->flags & CANDIDATE_FAILED ? "has failed, and is still stopping"
-           : k->facts->is_starting  ? "is starting"
-           : k->facts->is_moving    ? "is stopping"
-           : s->failures > 1        ? "has not run for 10s yet"
-                                    : "has only just begun";
+           : k->facts->is_starting       ? "is starting"
+           : k->facts->is_moving         ? "is stopping"
+           : s->failures > 1             ? "has not run for 10s yet"
+                                         : "has only just begun";
 }
 
 /* Appends the state of a lock that is down, and how its last holder has left. */
-static void put_why(const struct scan_context *l, const struct lock *k, const struct service_record *r,
-                    struct buf *out)
+static void put_why(const struct scan_context *l, const struct lock *k,
+                    const struct service_record *r, struct buf *out)
 {
     const struct service_status *s = &r->status;
     const struct service_failure *failure = service_present_failure(r);
@@ -431,8 +437,8 @@ static void put_why(const struct scan_context *l, const struct lock *k, const st
     }
 }
 
-static void add_down(const struct scan_context *l, const struct lock *k, const struct service_record *r,
-                     struct problem_draft draft)
+static void add_down(const struct scan_context *l, const struct lock *k,
+                     const struct service_record *r, struct problem_draft draft)
 {
     struct buf why = BUF_INIT;
 
@@ -471,8 +477,8 @@ static void add_service_problems(const struct scan_context *l, const struct lock
     }
 }
 
-static void add_if(const struct scan_context *l, bool is_true, enum problem_code code, struct cursor name,
-                   const char *text)
+static void add_if(const struct scan_context *l, bool is_true, enum problem_code code,
+                   struct cursor name, const char *text)
 {
     if (is_true) {
         problem_add(l->list, &(struct problem_draft){.code = code, .subject = name},
@@ -522,7 +528,7 @@ void locks_find_problems(const struct scan_context *l)
 {
     for (uint32_t i = 0; l->in->listed && i < l->in->listed->count; i++) {
         const struct lock_facts listed = lock_scan_one(l->node, l->in->now, l->in->wall_ms,
-                                                         problem_subject(l->in->listed->names[i]));
+                                                       problem_subject(l->in->listed->names[i]));
 
         find_of_lock(l, &listed);
     }

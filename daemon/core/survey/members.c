@@ -3,7 +3,7 @@
 
 #include "core/health/certificate.h"
 #include "core/raft/membership.h"
-#include "core/survey/look.h"
+#include "core/survey/scan_context.h"
 
 /* Returns true if this node is handing over, or waits for the claims of the previous leader to end.
  * The node's `reason` then says so. */
@@ -22,9 +22,8 @@ static const char *lag_text(const struct scan_context *l, const struct node_memb
 {
     static const char *const texts[RAFT_ABILITY_COUNT] = {
         [RAFT_BEHIND] = "is far behind", [RAFT_NEEDS_SNAPSHOT] = "needs a snapshot"};
-    const bool is_outdated =
-        l->members->by != l->self &&
-        l->members->age_ms >= l->in->now - l->scan->planned.membership_seen_at;
+    const bool is_outdated = l->members->by != l->self &&
+                             l->members->age_ms >= l->in->now - l->scan->planned.membership_seen_at;
 
     return m->role == RAFT_VOTER && !is_outdated ? texts[m->ability] : NULL;
 }
@@ -79,7 +78,8 @@ static bool is_expected(const struct scan_context *l, const struct node_member_h
                                               l->in->now - l->scan->planned.membership_seen_at);
 }
 
-static struct health_member member_facts(const struct scan_context *l, const struct node_member_health *m,
+static struct health_member member_facts(const struct scan_context *l,
+                                         const struct node_member_health *m,
                                          const struct mesh *mesh)
 {
     return (struct health_member){.id = m->id,
@@ -96,7 +96,8 @@ static struct health_member member_facts(const struct scan_context *l, const str
                                   .missing_links = lacks_of(l->members, mesh, m->id)};
 }
 
-void members_facts(const struct scan_context *l, struct health_member *members, struct health_facts *out)
+void members_facts(const struct scan_context *l, struct health_member *members,
+                   struct health_facts *out)
 {
     const struct node_health *now = l->members;
     const struct node_public *p = &l->public;
@@ -160,16 +161,17 @@ static void find_differences(const struct scan_context *l)
         const raft_id id = l->members->members[i].id;
         const struct node_settings reported = node_member_settings(l->node, id);
 
-        members[i] = (struct health_settings){id,
-                                              node_member_name(l->node, id),
-                                              {[HEALTH_ELECTION_TIMEOUT] = reported.election_timeout_ms,
-                                               [HEALTH_HEARTBEAT] = reported.heartbeat_ms,
-                                               [HEALTH_STATE_MAX] = reported.state_max_bytes,
-                                               [HEALTH_USERS] = reported.users,
-                                               [HEALTH_APPLICATIONS] = reported.applications,
-                                               [HEALTH_LOCKS] = reported.locks,
-                                               [HEALTH_REPLACE_AFTER] = reported.replace_after_ms},
-                                              node_name_is_ambiguous(l->node, id)};
+        members[i] =
+            (struct health_settings){id,
+                                     node_member_name(l->node, id),
+                                     {[HEALTH_ELECTION_TIMEOUT] = reported.election_timeout_ms,
+                                      [HEALTH_HEARTBEAT] = reported.heartbeat_ms,
+                                      [HEALTH_STATE_MAX] = reported.state_max_bytes,
+                                      [HEALTH_USERS] = reported.users,
+                                      [HEALTH_APPLICATIONS] = reported.applications,
+                                      [HEALTH_LOCKS] = reported.locks,
+                                      [HEALTH_REPLACE_AFTER] = reported.replace_after_ms},
+                                     node_name_is_ambiguous(l->node, id)};
     }
     for (enum health_setting i = 0; i < HEALTH_SETTINGS; i++) {
         text.size = 0;

@@ -1,13 +1,14 @@
-/* Finds the planned work that is under way: a maintenance, the setup of a new cluster, or the arrival
- * of a member. problem_add() and members.c then raise no alarm for what that work explains. */
+/* Finds the planned work that is under way: a maintenance, the setup of a new cluster, or the
+ * arrival of a member. problem_add() and members.c then raise no alarm for what that work
+ * explains. */
 #include <string.h>
 
 #include "base/crc.h"
-#include "core/survey/look.h"
+#include "core/survey/scan_context.h"
 
 enum {
-    /* The permit does not expire, and a host may never return from its reboot. So the usual warnings
-     * appear after this time. */
+    /* The permit does not expire, and a host may never return from its reboot. So the usual
+     * warnings appear after this time. */
     MAINTENANCE_MS = 15 * 60 * 1000,
     SETUP_MS = 5 * 60 * 1000, /* for the first start of the services of a new cluster */
 };
@@ -45,7 +46,8 @@ static void record_maintenance(const struct scan_context *l, struct problem_cont
 
     /* Without a leader, the absence of that member may be the reason why there is none. */
     if (member && !l->list->is_partial) {
-        out->maintenance_ms = start_times_record(l->list->start_times, key_of("maintenance", member), 0, false);
+        out->maintenance_ms =
+            start_times_record(l->list->start_times, key_of("maintenance", member), 0, false);
         out->maintained = out->maintenance_ms < MAINTENANCE_MS ? member : 0;
     }
 }
@@ -60,7 +62,8 @@ static bool is_new_cluster(const struct scan_context *l)
     uint64_t age_ms;
 
     planned->has_seen_formation |= has_just_formed;
-    if ((!start_times_find(l->list->start_times, key, &age_ms) && !has_just_formed) || age_ms >= SETUP_MS) {
+    if ((!start_times_find(l->list->start_times, key, &age_ms) && !has_just_formed) ||
+        age_ms >= SETUP_MS) {
         return false;
     }
     (void)start_times_record(l->list->start_times, key, 0, false);

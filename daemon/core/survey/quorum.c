@@ -1,12 +1,13 @@
 /* The problems of the quorum that no failure shows yet: a site that it cannot lose, a voter that
- * drops out, a dead voter that a learner could replace, a promotion that is overdue, and members that `recover` has removed. */
+ * drops out, a dead voter that a learner could replace, a promotion that is overdue, and members
+ * that `recover` has removed. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "core/health/sites.h"
 #include "core/raft/membership.h"
-#include "core/survey/look.h"
+#include "core/survey/scan_context.h"
 
 #define MEMBER_EACH(m, l)                                                                          \
     for (const struct node_member_health *(m) = (l)->members->members;                             \
@@ -36,7 +37,8 @@ static void find_unsteady(const struct scan_context *l)
 {
     MEMBER_EACH (m, l) {
         if (node_is_unsteady(l->node, m->id)) {
-            const struct problem_draft draft = scan_draft_for_member(l, PROBLEM_VOTER_UNSTEADY, m->id);
+            const struct problem_draft draft =
+                scan_draft_for_member(l, PROBLEM_VOTER_UNSTEADY, m->id);
 
             problem_add(l->list, &draft, "%s has dropped out %d times within %s",
                         node_label(l->node, m->id).text, PEER_DROPS_MAX,
@@ -47,7 +49,8 @@ static void find_unsteady(const struct scan_context *l)
 
 /* ---- A learner in the place of a voter ---- */
 
-/* Appends the member's name if a shell and raftctl would take it for this member, and else its id. */
+/* Appends the member's name if a shell and raftctl would take it for this member, and else its
+ * id. */
 static void put_argument(const struct scan_context *l, raft_id id, struct buf *out)
 {
     const char *name = node_member_name(l->node, id);
@@ -62,7 +65,8 @@ static void put_argument(const struct scan_context *l, raft_id id, struct buf *o
     }
 }
 
-static void put_replacement(const struct scan_context *l, raft_id voter, raft_id learner, struct buf *out)
+static void put_replacement(const struct scan_context *l, raft_id voter, raft_id learner,
+                            struct buf *out)
 {
     buf_put_str(out, "run raftctl replace-server ");
     put_argument(l, voter, out);
@@ -155,7 +159,8 @@ static void find_promotions(const struct scan_context *l)
     }
     for (const struct raft_member *m = all->members; has_demoted && m < end; m++) {
         if (m->auto_promote && m->session < all->index && !membership_is_invitation(&m->store)) {
-            const struct problem_draft draft = scan_draft_for_member(l, PROBLEM_PROMOTION_PENDING, m->id);
+            const struct problem_draft draft =
+                scan_draft_for_member(l, PROBLEM_PROMOTION_PENDING, m->id);
 
             problem_add(l->list, &draft, "%s is to become a voter, but does not vote yet",
                         node_label(l->node, m->id).text);

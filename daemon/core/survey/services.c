@@ -1,10 +1,10 @@
-/* Advances the records of the services in each poll, and makes the problems of both kinds from them.
- * applications.c and locks.c are the adapters that feed the records. */
+/* Advances the records of the services in each poll, and makes the problems of both kinds from
+ * them. applications.c and locks.c are the adapters that feed the records. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/minmax.h"
-#include "core/survey/look.h"
+#include "core/survey/scan_context.h"
 
 enum { STANDBY_MEMORY_MS = 24 * 3600 * 1000 };
 
@@ -41,7 +41,8 @@ static void find_change(struct scan_context *l)
     l->is_first = !t->term;
     l->leaderless_ms = is_new_term || (leads && l->scan->was_partial) ? gap_ms : 0;
     /* If a poll and a term were missed, an election has preceded the last handover. */
-    const bool has_missed_term = l->public.term > t->term + 1 && l->leaderless_ms > SCAN_INTERVAL_MS;
+    const bool has_missed_term =
+        l->public.term > t->term + 1 && l->leaderless_ms > SCAN_INTERVAL_MS;
     l->follows_election =
         t->term && (l->leaderless_ms > SERVICE_SETTLE_MS + SCAN_INTERVAL_MS || has_missed_term ||
                     (is_new_term && !node_was_handed_over(l->node)));
@@ -87,8 +88,7 @@ static void resume(const struct scan_context *l, struct service_status *s)
         start_times_find(l->list->start_times, s->key, &age_ms)) {
         service_record_outage(s, age_ms, scan_time(l));
     }
-    for (struct resumed_outage *o = l->scan->resumed; o < l->scan->resumed + PROBLEMS_MAX;
-         o++) {
+    for (struct resumed_outage *o = l->scan->resumed; o < l->scan->resumed + PROBLEMS_MAX; o++) {
         if (o->key == s->key) {
             age_ms = l->in->wall_ms - min_u64(l->in->wall_ms, o->since_ms);
             service_record_outage(s, max_u64(age_ms, SERVICE_CRITICAL_MS), scan_time(l));
@@ -178,7 +178,7 @@ struct problem_draft services_draft(const struct scan_context *l, const struct s
 }
 
 void services_record_failure(const struct scan_context *l, struct service_record *r,
-                           const struct problem_draft *draft)
+                             const struct problem_draft *draft)
 {
     const struct service_failure *f =
         r->obstacle.cause.code == CAUSE_UNREADY ? &r->obstacle : &r->last_failure;
@@ -190,7 +190,8 @@ void services_record_failure(const struct scan_context *l, struct service_record
     }
     if (!l->in->failures || !f->cause.code ||
         (!r->status.failures && r->status.state != SERVICE_DOWN) ||
-        f->at + SERVICE_CRITICAL_MS < now || (!is_down && f->at <= r->listed_at + SCAN_INTERVAL_MS)) {
+        f->at + SERVICE_CRITICAL_MS < now ||
+        (!is_down && f->at <= r->listed_at + SCAN_INTERVAL_MS)) {
         return;
     }
     struct problem failure = {.code = draft->code,
@@ -235,8 +236,9 @@ void services_add_last_known(const struct scan_context *l, uint64_t key, struct 
 {
     const struct service_record *r = services_get(l->services, key);
 
-    /* An instance gives up its claim just before its member notices that the leader is gone. Such an
-     * outage is a consequence of that loss, and the problem of the leadership stands for it. */
+    /* An instance gives up its claim just before its member notices that the leader is gone.
+     * Such an outage is a consequence of that loss, and the problem of the leadership stands for
+     * it. */
     if (r && recalled_ms(l, &r->status) >= SERVICE_CRITICAL_MS &&
         service_age_ms(&r->status, SERVICE_WENT_DOWN, l->services->polled_at) > SERVICE_SETTLE_MS) {
         draft = services_draft(l, r, draft);
@@ -260,8 +262,8 @@ static void warn_of_no_standby(const struct scan_context *l, const struct proble
                                bool needs_one)
 {
     uint64_t age_ms;
-    const bool is_open =
-        start_times_find(l->list->start_times, problem_key(draft->code, draft->subject, 0), &age_ms);
+    const bool is_open = start_times_find(l->list->start_times,
+                                          problem_key(draft->code, draft->subject, 0), &age_ms);
 
     if (!draft->is_minor && (needs_one || (is_open && age_ms < STANDBY_MEMORY_MS))) {
         problem_add(l->list, draft, "the %s %s has no standby", kind_of(draft),
@@ -286,8 +288,8 @@ void services_check_standbys(const struct scan_context *l, const struct service_
         warn_of_no_standby(l, &draft, needs_one);
     } else if (l->members->count > 1 && count == r->standbys_count) {
         draft.has_own_times = true; /* no restart is under way, so the warning needs no delay */
-        draft.age_ms =
-            start_times_record(l->list->start_times, problem_key(draft.code, draft.subject, 0), 0, false);
+        draft.age_ms = start_times_record(l->list->start_times,
+                                          problem_key(draft.code, draft.subject, 0), 0, false);
         draft.lasted_ms = UINT64_MAX;
         if (explains_standby) {
             draft.cause = &failure->cause;

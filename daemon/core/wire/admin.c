@@ -183,7 +183,7 @@ int admin_request_encode(const struct admin_request *r, struct buf *out)
 }
 
 static void request_from_message(const Raftd__Admin__Request *m, const struct frame *f,
-                          struct admin_request *r)
+                                 struct admin_request *r)
 {
     const ProtobufCBinaryData *cgroup = m->linger_ms ? &m->lingering_cgroup : &m->cgroup;
 

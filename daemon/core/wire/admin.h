@@ -23,7 +23,7 @@ enum {
     ADMIN_PARTS_MAX = 1000,   /* bytes of the words that describe a lock's addresses and units */
     ADMIN_FACTS_MAX = 1000,   /* bytes of an instance's facts, including those of a later release */
     ADMIN_GRACE_DEFAULT_MS = 90000, /* the time that systemd gives a unit to stop */
-    ADMIN_RECORD_WAIT_MS = 1000,      /* interval between a client's `note-wait` requests */
+    ADMIN_RECORD_WAIT_MS = 1000,    /* interval between a client's `note-wait` requests */
     ADMIN_JSON_MAX = FRAME_ADMIN_REPLY_MAX - FRAME_HEAD - FRAME_HEADER_MAX, /* bytes of a result */
 };
 
@@ -81,7 +81,8 @@ struct admin_request {
     uint32_t linger_ms;       /* delay between the end of that group and the end of the lease */
     bool prefix, progress;    /* watch-key */
     bool yields, runs, unfit; /* what a lock candidate reports about itself */
-    /* This field and the next three go into the candidate's status record (core/state/notes.h). */
+    /* This field and the next three go into the candidate's status record
+     * (core/state/status_record.h). */
     uint32_t record_flags;
     uint64_t setup, confirms;
     struct blob *units; /* unit names, separated by spaces; NULL: none */

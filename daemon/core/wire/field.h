@@ -48,8 +48,8 @@ struct blob *field_copy_blob(const uint8_t *data, size_t size);
  * byte above 0x7f becomes '?'. */
 size_t field_repair_utf8(char *text, size_t size, size_t size_max);
 
-/* Repairs the string in the array with field_repair_utf8(), and wraps it as a protobuf field without
- * copying it. */
+/* Repairs the string in the array with field_repair_utf8(), and wraps it as a protobuf field
+ * without copying it. */
 ProtobufCBinaryData field_repaired_text(char *text, size_t array_size);
 
 /* Returns true if the number is 0 or an error number from base/err.h. */

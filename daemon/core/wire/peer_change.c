@@ -87,8 +87,8 @@ static bool reply_is_valid(const Raftd__Peer__ChangeReply *m)
            step >= PEER_CHANGE_DIALLING && step <= PEER_CHANGE_REFUSED &&
            (m->code != 0) == (step == PEER_CHANGE_REFUSED) && field_is_in_range(m->index) &&
            role >= RAFTD__PEER__ROLE__NO_MEMBER && role <= RAFT_VOTER &&
-           field_is_in_range(m->match) && field_is_in_range(m->last) && field_is_in_range(m->term) &&
-           field_text_fits(&m->why, PEER_WHY_SIZE);
+           field_is_in_range(m->match) && field_is_in_range(m->last) &&
+           field_is_in_range(m->term) && field_text_fits(&m->why, PEER_WHY_SIZE);
 }
 
 void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out)
@@ -103,7 +103,8 @@ void peer_change_reply_encode(const struct peer_change_reply *r, struct buf *out
     m.role = (Raftd__Peer__Role)r->role;
     m.why = field_repaired_text(copy.why, sizeof copy.why);
     rd_assert(reply_is_valid(&m));
-    peer_frame_end(out, peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY, &m.base, 0, out));
+    peer_frame_end(out,
+                   peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_CHANGE_REPLY, &m.base, 0, out));
 }
 
 int peer_change_reply_decode(const Raftd__Peer__ChangeReply *m, const struct frame *frame,

@@ -5,8 +5,8 @@
 #include "core/wire/peer_internal.h"
 
 /* Upper bounds for the parts of a hello. The longest hello without bindings fits into a frame, and
- * so does the longest without the member list. If a hello with both does not fit, omit_least_important() drops
- * optional fields. Each field needs 3 bytes for its tag and length. */
+ * so does the longest without the member list. If a hello with both does not fit,
+ * omit_least_important() drops optional fields. Each field needs 3 bytes for its tag and length. */
 enum {
     HELLO_TLS_MAX = 3 + 2 * (1 + 1) + 2 * (1 + 6) + (1 + 8) + 2 + 8 * PEER_TRUSTS_MAX,
     HELLO_REST_MAX = FRAME_HEAD + 3 + 2 * (3 + 16) + 4 * (1 + 5) + 11 + 2 + PEER_NAME_SIZE +
@@ -116,10 +116,10 @@ static void binding_unpack(const Raftd__Peer__Binding *from, struct peer_binding
     to->id = from->id;
     to->store = field_copy_uuid(&from->store);
     to->promises = (struct peer_promises){.process = from->seen_process,
-                                    .term = from->seen_term,
-                                    .index = from->seen_index,
-                                    .log_term = from->seen_log_term,
-                                    .voted = from->seen_vote != 0};
+                                          .term = from->seen_term,
+                                          .index = from->seen_index,
+                                          .log_term = from->seen_log_term,
+                                          .voted = from->seen_vote != 0};
     field_copy_text(&from->name, to->name.text);
     to->name.session = from->name_session;
     to->name.incarnation = from->name_incarnation;

@@ -23,7 +23,7 @@
 /* Starts a peer frame: appends its head and an envelope with `body`, and reserves `payload_size`
  * bytes. Returns the position to pass to peer_frame_end() after the payload. */
 static inline size_t peer_frame_begin(Raftd__Peer__Envelope__BodyCase kind, ProtobufCMessage *body,
-                                size_t payload_size, struct buf *out)
+                                      size_t payload_size, struct buf *out)
 {
     Raftd__Peer__Envelope e = RAFTD__PEER__ENVELOPE__INIT;
 
@@ -67,7 +67,8 @@ Raftd__Peer__Row *peer_instances_encode(const struct blob *row, size_t *bytes_le
 /* Adds to an encoded instance list, which may be NULL, the facts of those instances that fit into
  * `*room`. Call it after all lists are encoded, because the choice of the leader needs the lists,
  * whereas the facts are only displayed. */
-void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row, size_t *bytes_left);
+void peer_instances_add_facts(Raftd__Peer__Row *message, const struct blob *row,
+                              size_t *bytes_left);
 /* Decodes a member's instance list into a blob, of which the caller gets one reference. Returns
  * NULL if `m` is NULL. */
 struct blob *peer_instances_decode(const Raftd__Peer__Row *m);

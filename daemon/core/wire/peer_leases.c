@@ -19,17 +19,18 @@ void peer_leases_encode(const struct peer_leases *l, struct buf *out)
     rd_assert(l->count > 0 && l->count <= PEER_LEASES_MAX);
     m.process = l->process;
     m.reply = l->is_reply;
-    size_t at =
-        peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_LEASES, &m.base, (size_t)l->count * ITEM_SIZE, out);
+    size_t at = peer_frame_begin(RAFTD__PEER__ENVELOPE__BODY_LEASES, &m.base,
+                                 (size_t)l->count * ITEM_SIZE, out);
     for (const struct peer_lease *item = l->items; item < l->items + l->count; item++) {
         rd_assert(item_is_valid(l, item));
         buf_put_u64(out, item->seq);
         buf_put_u64(out, item->id);
         buf_put_u64(out, item->ttl_s);
         buf_put_u64(out, item->remaining_ms);
-        buf_put_u8(out, (uint8_t)((item->renews ? KEEP : 0) | (item->is_ending ? ENDING : 0) |
-                                  (item->is_evicted ? EVICTED : 0) |
-                                  (item->is_outdated ? OUTDATED : 0) | (item->binds_later_leaders ? BINDS : 0)));
+        buf_put_u8(out,
+                   (uint8_t)((item->renews ? KEEP : 0) | (item->is_ending ? ENDING : 0) |
+                             (item->is_evicted ? EVICTED : 0) | (item->is_outdated ? OUTDATED : 0) |
+                             (item->binds_later_leaders ? BINDS : 0)));
     }
     peer_frame_end(out, at);
 }

@@ -109,7 +109,8 @@ Raftd__Peer__Problems *peer_problems_encode(const struct peer_problems *p, size_
     m->n_findings = p->findings ? p->findings->size / sizeof(struct peer_finding) : 0;
     m->keys = memory->keys;
     m->ages_ms = memory->ages;
-    m->n_keys = m->n_ages_ms = p->start_times ? p->start_times->size / sizeof(struct sent_start_time) : 0;
+    m->n_keys = m->n_ages_ms =
+        p->start_times ? p->start_times->size / sizeof(struct sent_start_time) : 0;
     rd_assert(m->n_findings <= PEER_FINDINGS_MAX && m->n_keys <= START_TIMES_SENT_MAX);
     for (size_t i = 0; i < m->n_findings; i++) {
         memory->findings[i] = ((const struct peer_finding *)(const void *)p->findings->data)[i];

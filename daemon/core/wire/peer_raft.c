@@ -46,8 +46,9 @@ static bool head_is_valid(const Raftd__Peer__Raft *m)
 
     return type >= RAFT_MSG_PRE_VOTE && type < RAFT_MSG_TYPE_COUNT && m->from != 0 && m->to != 0 &&
            field_is_uuid(&m->cluster) && field_is_in_range(m->term) && field_is_in_range(m->seq) &&
-           field_is_in_range(m->stamp) && field_is_in_range(m->session) && field_is_in_range(m->index) &&
-           field_is_in_range(m->log_term) && field_is_in_range(m->commit) && field_is_in_range(m->hint) &&
+           field_is_in_range(m->stamp) && field_is_in_range(m->session) &&
+           field_is_in_range(m->index) && field_is_in_range(m->log_term) &&
+           field_is_in_range(m->commit) && field_is_in_range(m->hint) &&
            m->hold_ms <= (may_hold ? PEER_HOLD_MS_MAX : 0);
 }
 
@@ -57,8 +58,8 @@ static bool piece_is_valid(const Raftd__Peer__Raft *m, size_t payload_size)
 {
     switch ((int)m->type) {
     case RAFT_MSG_SNAPSHOT:
-        return field_is_in_range(m->offset) && payload_size > 0 && payload_size <= PEER_PAYLOAD_MAX &&
-               m->n_entry_sizes == 0;
+        return field_is_in_range(m->offset) && payload_size > 0 &&
+               payload_size <= PEER_PAYLOAD_MAX && m->n_entry_sizes == 0;
     case RAFT_MSG_SNAPSHOT_REPLY:
         return field_is_in_range(m->offset) && payload_size == 0;
     default:

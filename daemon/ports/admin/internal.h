@@ -15,10 +15,10 @@
 #include "ports/admin/credentials.h"
 
 enum {
-    ADMIN_OPEN_MAX = 4000,     /* open calls of all connections, without watches */
-    ADMIN_REQUESTS_MAX = 256,  /* per turn, of all connections; the others wait for the next turn */
-    ADMIN_WATCHES_MAX = 4,     /* per connection */
-    ADMIN_SMALL_INPUT = 1024,  /* bytes. Such a client may have one call beyond ADMIN_OPEN_MAX */
+    ADMIN_OPEN_MAX = 4000,    /* open calls of all connections, without watches */
+    ADMIN_REQUESTS_MAX = 256, /* per turn, of all connections; the others wait for the next turn */
+    ADMIN_WATCHES_MAX = 4,    /* per connection */
+    ADMIN_SMALL_INPUT = 1024, /* bytes. Such a client may have one call beyond ADMIN_OPEN_MAX */
     ADMIN_SIDECARS_MIN = 256, /* sidecars that are accepted however few descriptors there are */
     ADMIN_OVERFLOW_MAX = 256,
     ADMIN_OVERFLOW_PER_UID = 64, /* overflow connections of one unprivileged user */
@@ -45,10 +45,11 @@ enum {
 };
 
 struct admin_conn {
-    LIST_ENTRY(admin_conn) link;         /* admin->conns */
-    TAILQ_ENTRY(admin_conn) dirty_link;  /* admin->dirty, while `dirty` */
-    TAILQ_ENTRY(admin_conn) queue_link;  /* admin->queue, while `queued` */
-    TAILQ_ENTRY(admin_conn) overflow_link;  /* in the list of overflow connections, while it is one */
+    LIST_ENTRY(admin_conn) link;        /* admin->conns */
+    TAILQ_ENTRY(admin_conn) dirty_link; /* admin->dirty, while `dirty` */
+    TAILQ_ENTRY(admin_conn) queue_link; /* admin->queue, while `queued` */
+    TAILQ_ENTRY(admin_conn)
+    overflow_link;                       /* in the list of overflow connections, while it is one */
     LIST_ENTRY(admin_conn) stalled_link; /* admin->stalled, while `paused` or `input_ended` */
     LIST_ENTRY(admin_conn) doomed_link;  /* admin->doomed, while `doomed` */
     struct admin *admin;
@@ -60,17 +61,17 @@ struct admin_conn {
     bool may_change;
     bool is_overflow;
     bool has_sent_data; /* raftd has received data on this connection */
-    bool dirty;      /* has output for admin_flush() */
-    bool blocked;    /* the socket is full; write_event is set */
-    bool queued;     /* `in` may have whole frames for admin_take_requests() */
-    bool paused;     /* not read, because of a limit */
+    bool dirty;         /* has output for admin_flush() */
+    bool blocked;       /* the socket is full; write_event is set */
+    bool queued;        /* `in` may have whole frames for admin_take_requests() */
+    bool paused;        /* not read, because of a limit */
     struct application application;
-    bool awaits_release;      /* not closed by admin_drain(): its `release` is still expected */
-    bool input_ended; /* the client closed its sending side, and still reads */
-    bool ending;      /* broke the protocol: closed after the last reply, or at ends_at */
-    bool doomed;      /* freed by the next admin_reap() */
-    mono_ms ends_at;  /* while `ending` */
-    struct buf in;    /* received and not parsed: less than a frame and ADMIN_READ_SIZE */
+    bool awaits_release; /* not closed by admin_drain(): its `release` is still expected */
+    bool input_ended;    /* the client closed its sending side, and still reads */
+    bool ending;         /* broke the protocol: closed after the last reply, or at ends_at */
+    bool doomed;         /* freed by the next admin_reap() */
+    mono_ms ends_at;     /* while `ending` */
+    struct buf in;       /* received and not parsed: less than a frame and ADMIN_READ_SIZE */
     struct buf out;
     /* the part of `out` that was sent; always less than half of it while `blocked` */
     size_t out_sent;
@@ -98,8 +99,8 @@ struct admin_counts {
 
 struct admin_admission {
     struct client_limit limits[ADMIN_LIMITS];
-    const char *advice;              /* tells the operator how to allow more sidecars */
-    uint64_t descriptors;            /* client_limit_descriptors() */
+    const char *advice;                /* tells the operator how to allow more sidecars */
+    uint64_t descriptors;              /* client_limit_descriptors() */
     TAILQ_HEAD(, admin_conn) overflow; /* overflow connections, longest silent first */
     struct admin_counts all;
     struct admin_counts of_user[ADMIN_USERS]; /* counts only unprivileged connections */
@@ -154,7 +155,7 @@ bool admin_may_log(struct admin *a, uint64_t *dropped);
 void replies_write_cb(evutil_socket_t fd, short what, void *conn);
 void replies_flush(struct admin *a);
 
-/* ---- places.c ---- */
+/* ---- admission.c ---- */
 
 void admission_init(struct admin *a, const struct admin_config *config);
 /* Admits a new connection as a resident or as an overflow connection. Returns false, with the

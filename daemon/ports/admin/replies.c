@@ -108,8 +108,9 @@ static void log_closed(struct admin_conn *c, const char *why)
     uint64_t dropped;
 
     if (admin_may_log(c->admin, &dropped)) {
-        log_info("admin", "closed a connection", LOG_STR("why", why), LOG_U64("uid", c->credentials.uid),
-                 LOG_I64("pid", c->credentials.pid), LOG_U64("suppressed", dropped));
+        log_info("admin", "closed a connection", LOG_STR("why", why),
+                 LOG_U64("uid", c->credentials.uid), LOG_I64("pid", c->credentials.pid),
+                 LOG_U64("suppressed", dropped));
     }
 }
 
@@ -291,7 +292,8 @@ void replies_write_cb(evutil_socket_t fd, short what, void *arg)
     }
     if (what & EV_TIMEOUT && c->ending) {
         admin_conn_close_later(c);
-    } else if (!(what & EV_WRITE) && c->stream_bytes > 0 && admin_stream_buffers_are_full(c->admin)) {
+    } else if (!(what & EV_WRITE) && c->stream_bytes > 0 &&
+               admin_stream_buffers_are_full(c->admin)) {
         log_closed(c, "its events are not read, and all unread events take 64 MiB");
         admin_conn_close_later(c);
     } else {

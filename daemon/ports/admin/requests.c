@@ -1,5 +1,5 @@
-/* Reads requests. The callback only reads; admin_take_requests() takes a limited number of requests per
- * turn, an equal share from each connection. */
+/* Reads requests. The callback only reads; admin_take_requests() takes a limited number of requests
+ * per turn, an equal share from each connection. */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -112,8 +112,8 @@ static uint32_t conn_take(struct admin_conn *c, uint32_t most)
 
 /* ---- Turns ---- */
 
-/* Adds the connection to the queue of admin_take_requests(). A new overflow connection goes first, because
- * otherwise many sidecars that wait to be refused would occupy all overflow connections. */
+/* Adds the connection to the queue of admin_take_requests(). A new overflow connection goes first,
+ * because otherwise many sidecars that wait to be refused would occupy all overflow connections. */
 static void conn_enqueue(struct admin_conn *c)
 {
     struct admin *a = c->admin;

@@ -370,8 +370,8 @@ void api_turn(struct api *a)
 
 mono_ms api_due(const struct api *a)
 {
-    bool is_idle = TAILQ_EMPTY(&a->new_requests[LANE_URGENT]) && TAILQ_EMPTY(&a->new_requests[LANE_NORMAL]) &&
-                   !exchanges_have_work(&a->shared);
+    bool is_idle = TAILQ_EMPTY(&a->new_requests[LANE_URGENT]) &&
+                   TAILQ_EMPTY(&a->new_requests[LANE_NORMAL]) && !exchanges_have_work(&a->shared);
     mono_ms due = is_idle ? http_server_due(a->shared.server) : a->shared.calls->now;
 
     return mono_earlier(a->raise_at, mono_earlier(due, grpc_due(a->grpc)));

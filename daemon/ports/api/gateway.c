@@ -113,7 +113,7 @@ static int read_v3(const struct exchange *x, struct messages *out, struct buf *w
 
     return body->size > size_max ? -RD_ETOO_LARGE
                                  : transcode_from_json(cursor_over(body->data, body->size),
-                                                x->method->request, count_max, out, why);
+                                                       x->method->request, count_max, out, why);
 }
 
 static int read_v2(const struct exchange *x, struct messages *out, struct buf *why)
@@ -157,7 +157,8 @@ static void start(struct exchange *x, const struct sink *sink, request_reader *r
     int code = headers_read(x->request, NULL, &why);
     code = code ? code : read(x, &requests, &why);
     if (code == 0) {
-        const bool moves = x->method->flags & (ETCD_RENEWS | ETCD_REVOKES) && client_switches_member(x);
+        const bool moves =
+            x->method->flags & (ETCD_RENEWS | ETCD_REVOKES) && client_switches_member(x);
 
         x->call =
             call_new(x->shared->frontend, etcd_admit(x->shared->calls, x->method, moves), sink, x);

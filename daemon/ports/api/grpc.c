@@ -163,7 +163,8 @@ static void sweep(struct session *s, struct turn_share *ends)
         s->shutdown_phase = SESSION_NOTIFIED;
         s->shutdown_at = 0;
     }
-    if (g->calls->now >= s->shutdown_at || (g->config.frontend->is_draining && !s->shutdown_phase)) {
+    if (g->calls->now >= s->shutdown_at ||
+        (g->config.frontend->is_draining && !s->shutdown_phase)) {
         session_advance_shutdown(s);
     }
     TAILQ_FOREACH (r, &s->streams, link) {

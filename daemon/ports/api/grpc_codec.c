@@ -68,8 +68,8 @@ static void enter(struct encode_walk *w, const ProtobufCMessage *m)
     struct encode_level *level = pool_alloc(&w->pool, sizeof *level);
     ProtobufCMessage *bare = pool_dup(&w->pool, m, m->descriptor->sizeof_message);
 
-    *level =
-        (struct encode_level){w->level, pool_dup(&w->pool, m, m->descriptor->sizeof_message), fields, 0};
+    *level = (struct encode_level){w->level, pool_dup(&w->pool, m, m->descriptor->sizeof_message),
+                                   fields, 0};
     w->level = level;
     for (field *f = fields; f < fields + m->descriptor->n_fields; f++) {
         if (count_parts(bare, f) > 0) {
@@ -149,8 +149,8 @@ static struct cursor next_bytes(struct encode_walk *w)
     return then.left ? then : cursor_over(w->piece, (size_t)(encode_part(w) - w->piece));
 }
 
-struct grpc_outgoing *grpc_outgoing_new(struct heap *heap, const ProtobufCMessage *message, uint32_t size,
-                          struct pool *parts)
+struct grpc_outgoing *grpc_outgoing_new(struct heap *heap, const ProtobufCMessage *message,
+                                        uint32_t size, struct pool *parts)
 {
     size_t ready = GRPC_PREFIX + (size <= GRPC_PIECE_MAX ? size : 0);
     struct grpc_outgoing *p = heap_alloc(heap, sizeof *p + ready);
@@ -158,8 +158,8 @@ struct grpc_outgoing *grpc_outgoing_new(struct heap *heap, const ProtobufCMessag
     uint32_t big_endian = htobe32(size);
 
     *p = (struct grpc_outgoing){.memory = sizeof *p + ready,
-                         .left = (size_t)GRPC_PREFIX + size,
-                         .ready = cursor_over(bytes, ready)};
+                                .left = (size_t)GRPC_PREFIX + size,
+                                .ready = cursor_over(bytes, ready)};
     bytes[0] = 0;
     memcpy(bytes + 1, &big_endian, sizeof big_endian);
     if (size <= GRPC_PIECE_MAX) {

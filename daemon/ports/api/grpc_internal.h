@@ -1,10 +1,11 @@
 /* grpc_internal.h - what the files of the gRPC transport share.
  *
- * A *session* is one connection, and an *rpc* is one of its streams. An rpc exists until its stream,
- * its call and its requests have all ended, so one that was reset still counts. A session exists as
- * long as its connection or one of its rpcs.
+ * A *session* is one connection, and an *rpc* is one of its streams. An rpc exists until its
+ * stream, its call and its requests have all ended, so one that was reset still counts. A session
+ * exists as long as its connection or one of its rpcs.
  *
- * A session sends its answers in *rounds*. In each round, an rpc sends at most one frame of data. */
+ * A session sends its answers in *rounds*. In each round, an rpc sends at most one frame of
+ * data. */
 #ifndef RAFTD_PORTS_API_GRPC_INTERNAL_H
 #define RAFTD_PORTS_API_GRPC_INTERNAL_H
 
@@ -72,7 +73,7 @@ struct session {
     bool has_sent;        /* it has sent a part of an answer since the last sweep */
     struct rpcs streams;  /* the oldest first */
     uint32_t rpcs;        /* counts also the rpcs whose stream is closed */
-    uint32_t long_lived;     /* counts its long-lived rpcs, which may stay open forever */
+    uint32_t long_lived;  /* counts its long-lived rpcs, which may stay open forever */
     uint32_t streams_max; /* its current limit of rpcs */
     size_t memory[FLOWS];
     uint64_t round;
@@ -87,7 +88,7 @@ struct grpc {
     struct heap heap;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *option;
-    uint32_t long_lived;     /* long-lived rpcs of all sessions */
+    uint32_t long_lived;  /* long-lived rpcs of all sessions */
     uint32_t streams_max; /* the limit of a session grows up to this */
     LIST_HEAD(, session) sessions, timed;
     struct sessions unread[LANES];

@@ -65,8 +65,8 @@ bool session_next_round(struct session *s)
 
 /* Fills one DATA frame of an rpc for nghttp2. nghttp2 asks the oldest stream until it has nothing
  * left, so for fairness an rpc that has had its frame of this round is deferred. */
-static ssize_t provide_data(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room, uint32_t *flags,
-                       nghttp2_data_source *source, void *session)
+static ssize_t provide_data(nghttp2_session *h2, int32_t id, uint8_t *to, size_t room,
+                            uint32_t *flags, nghttp2_data_source *source, void *session)
 {
     struct rpc *r = source->ptr;
     size_t size = 0;
@@ -138,7 +138,8 @@ static void send_message(void *rpc, const void *message)
 
         rpc_refuse(r, &error);
     } else if (!r->has_status) {
-        struct grpc_outgoing *p = grpc_outgoing_new(&g->heap, message, (uint32_t)size, &g->calls->scratch);
+        struct grpc_outgoing *p =
+            grpc_outgoing_new(&g->heap, message, (uint32_t)size, &g->calls->scratch);
 
         STAILQ_INSERT_TAIL(&r->out, p, link);
         rpc_charge(r, FLOW_OUT, p->memory);

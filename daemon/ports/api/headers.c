@@ -108,7 +108,7 @@ static bool overrides_method(const struct http_field *h, enum http_method method
 /* Checks one header of a write, and adds its conditions to `conditional`. Returns NULL, or the
  * advice for the client if the header is refused. */
 static const char *check_header(struct http_request *r, const struct http_field *h,
-                        struct admin_request *conditional)
+                                struct admin_request *conditional)
 {
     const size_t size = http_body(r)->size;
 

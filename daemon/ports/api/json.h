@@ -29,8 +29,8 @@ struct messages {
 /* Parses 1 to `count_max` JSON objects into messages in `out`, which must be empty. An empty body
  * is one empty message. Returns 0, -RD_ETOO_LARGE, or -RD_EINVALID with a sentence appended to
  * `why`. The caller frees `out->pool` in each case. */
-int transcode_from_json(struct cursor text, const ProtobufCMessageDescriptor *type, uint32_t count_max,
-                 struct messages *out, struct buf *why);
+int transcode_from_json(struct cursor text, const ProtobufCMessageDescriptor *type,
+                        uint32_t count_max, struct messages *out, struct buf *why);
 /* Returns the size of the message as JSON, in bytes. */
 size_t transcode_size(const ProtobufCMessage *message);
 /* Returns how many bytes one value of the field occupies in the C struct. */
@@ -43,7 +43,7 @@ struct transcoder { /* writes a message in pieces */
         size_t item;
     } stack[TRANSCODE_LEVELS];
     uint32_t depth;
-    char punctuation;           /* punctuation before the next value; may be 0 */
+    char punctuation;    /* punctuation before the next value; may be 0 */
     struct cursor bytes; /* the rest of a long value */
     bool only_counts;    /* base64 is not written, but only counted in `left_out` */
     size_t left_out;

@@ -81,7 +81,8 @@ static void *read_later(struct message_reader *r, const ProtobufCMessageDescript
     return u->message;
 }
 
-static bool read_value(struct message_reader *r, const field *f, const struct token *value, void *to)
+static bool read_value(struct message_reader *r, const field *f, const struct token *value,
+                       void *to)
 {
     ProtobufCBinaryData *bytes = to;
     const bool is_string = value->type == TOKEN_STRING;
@@ -132,7 +133,8 @@ static bool is_name_of(const field *f, const struct token *name)
     return *p == 0;
 }
 
-static bool read_field(struct message_reader *r, const field *f, const struct token *value, char *message)
+static bool read_field(struct message_reader *r, const field *f, const struct token *value,
+                       char *message)
 {
     size_t size = transcode_value_size(f);
 
@@ -191,8 +193,8 @@ static int read_fields(struct message_reader *r, const struct unread *u)
     return 0;
 }
 
-static int read_next(struct message_reader *r, struct json_scan *s, const ProtobufCMessageDescriptor *type,
-                     void **out)
+static int read_next(struct message_reader *r, struct json_scan *s,
+                     const ProtobufCMessageDescriptor *type, void **out)
 {
     static const struct token empty = {.type = TOKEN_OBJECT, .span = 1};
     size_t size = s->text.left;
@@ -218,8 +220,8 @@ static int read_next(struct message_reader *r, struct json_scan *s, const Protob
     return code;
 }
 
-int transcode_from_json(struct cursor text, const ProtobufCMessageDescriptor *type, uint32_t count_max,
-                 struct messages *out, struct buf *why)
+int transcode_from_json(struct cursor text, const ProtobufCMessageDescriptor *type,
+                        uint32_t count_max, struct messages *out, struct buf *why)
 {
     struct message_reader r = {.pool = &out->pool, .work.spare = out->pool.spare, .why = why};
     struct json_scan s = {.text = text, .pool = &r.work, .values_left = TRANSCODE_VALUES_MAX};

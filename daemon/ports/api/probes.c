@@ -54,10 +54,10 @@ static void put_metrics(struct exchange *x, const struct user *user)
 const struct health_path *health_path_find(const struct http_request *r)
 {
     static const struct health_path probes[] = {{"/health", true, put_health},
-                                          {"/version", true, put_version},
-                                          {"/livez", true, put_live},
-                                          {"/readyz", true, put_ready},
-                                          {"/metrics", false, put_metrics}};
+                                                {"/version", true, put_version},
+                                                {"/livez", true, put_live},
+                                                {"/readyz", true, put_ready},
+                                                {"/metrics", false, put_metrics}};
     const bool is_haproxy = http_method(r) == HTTP_OPTIONS && strcmp(http_path(r), "/") == 0;
 
     for (size_t i = 0; i < sizeof probes / sizeof *probes; i++) {

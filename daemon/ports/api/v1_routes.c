@@ -320,7 +320,8 @@ static int read_value(struct http_request *r, struct v1_query *out)
 static int refuse_parameters_in_body(const struct v1_route *route, struct http_request *r,
                                      struct v1_query *out)
 {
-    const char *name = v1_query_find_in_body(buf_str(http_body(r)), http_query(r), route->parameters);
+    const char *name =
+        v1_query_find_in_body(buf_str(http_body(r)), http_query(r), route->parameters);
 
     return name ? v1_query_refuse(out, -RD_EINVALID,
                                   "DELETE reads no body: put %s after a ? in the path", name)

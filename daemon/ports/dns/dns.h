@@ -1,7 +1,8 @@
 /* dns.h - the [dns] port: answers for NAME.lock.raftd and leader.raftd, over UDP.
  *
  * Threads:   loop thread only.
- * Limits:    a turn reads DNS_READS_MAX packets from each socket. While DNS_WAITING_MAX queries wait
+ * Limits:    a turn reads DNS_READS_MAX packets from each socket. While DNS_WAITING_MAX queries
+ * wait
  *            for dns_answer(), another one gets SERVFAIL. An answer has at most 512 bytes.
  * Ownership: a query exists from dns_config.ask until dns_answer() or dns_close(). */
 #ifndef RAFTD_PORTS_DNS_DNS_H

@@ -31,7 +31,7 @@ static const struct http_refusal refusals[] = {
         {400, -RD_EINVALID,
          "the path and the headers are above the limit of 8 KiB, or 15 KiB on the [api] port"},
     [HTTP_BAD_FRAMING] = {400, -RD_EINVALID,
-                         "the request has more than 128 lines of headers, or broken chunks"},
+                          "the request has more than 128 lines of headers, or broken chunks"},
     [HTTP_TOO_LARGE] = {413, -RD_ETOO_LARGE,
                         "the value is above the limit of 1 MiB, or has too many small chunks"},
     [HTTP_TOO_MANY] = {429, -RD_ETOO_MANY, "too many large requests are open: try again"},
@@ -81,7 +81,8 @@ static void refuse_request(struct http_conn *c, enum http_problem problem)
  * so no number of names or hosts can fill the log. */
 void http_log_wrong_secret(const struct http_conn *c, const char *user)
 {
-    uint64_t limit_key = user ? log_limit_key(0, user, 0) % (LOG_LIMIT_ROWS - 1) + 1 : LOG_LIMIT_ROWS;
+    uint64_t limit_key =
+        user ? log_limit_key(0, user, 0) % (LOG_LIMIT_ROWS - 1) + 1 : LOG_LIMIT_ROWS;
     char peer[SOCKET_TEXT_SIZE];
     uint32_t suppressed;
 

@@ -28,11 +28,11 @@ enum {
 };
 
 enum conn_phase {
-    CONN_READS_REQUEST,     /* the client sends a request, which has to be complete in time */
-    CONN_AWAITS_ANSWER,    /* the request is complete, and not answered yet */
-    CONN_SENDS_ANSWER,    /* the client receives an answer, and has to read all of it in time */
-    CONN_STREAMS,  /* the client receives a stream, and has to keep reading */
-    CONN_HTTP2,    /* like CONN_STREAMS, and the session gets what the client sends */
+    CONN_READS_REQUEST, /* the client sends a request, which has to be complete in time */
+    CONN_AWAITS_ANSWER, /* the request is complete, and not answered yet */
+    CONN_SENDS_ANSWER,  /* the client receives an answer, and has to read all of it in time */
+    CONN_STREAMS,       /* the client receives a stream, and has to keep reading */
+    CONN_HTTP2,         /* like CONN_STREAMS, and the session gets what the client sends */
     CONN_DISCARDS, /* the client receives its last bytes. Its input is dropped until it closes */
 };
 
@@ -41,7 +41,8 @@ struct http_conn {
     TAILQ_ENTRY(http_conn) ready; /* in http->ready, while is_ready */
     TAILQ_ENTRY(http_conn) timed; /* in http->timed, while is_timed */
     TAILQ_ENTRY(http_conn) eviction_link;
-    struct http_eviction_queue *eviction_queue; /* its eviction queue; NULL if it cannot be evicted */
+    struct http_eviction_queue
+        *eviction_queue; /* its eviction queue; NULL if it cannot be evicted */
     struct http_server *http;
     int fd;
     struct event readable, writable;
@@ -59,13 +60,13 @@ struct http_conn {
     mono_ms behind_since; /* since when HTTP_UNREAD_MAX bytes are unread; else 0 */
     char begin[16];       /* the first bytes of the current request */
     bool is_ready, is_timed, is_reading, is_writing, is_overflow;
-    bool checks_host;  /* the Host header is checked against config.host_names */
-    bool is_denied;    /* http_server_accept() has not allowed the client */
-    bool is_full;      /* the socket accepts no more bytes now */
-    bool is_used;      /* the client has sent a request, so the protocol is chosen */
+    bool checks_host;    /* the Host header is checked against config.host_names */
+    bool is_denied;      /* http_server_accept() has not allowed the client */
+    bool is_full;        /* the socket accepts no more bytes now */
+    bool is_used;        /* the client has sent a request, so the protocol is chosen */
     bool input_ended;    /* the client sends no more */
     bool cancels_at_eof; /* the request is abandoned when the client sends no more */
-    bool is_last;      /* the connection ends when `out` is sent */
+    bool is_last;        /* the connection ends when `out` is sent */
     bool is_paused, session_has_more;
 };
 TAILQ_HEAD(http_conns, http_conn);
@@ -119,8 +120,8 @@ struct http_server {
     uint8_t read_buffer[HTTP_READ_MAX]; /* the read buffer for all connections */
 };
 
-/* places.c: moves the connection to the end of the eviction queue that fits its phase, if there is
- * one. Without `stays`, it only leaves its queue. */
+/* admission.c: moves the connection to the end of the eviction queue that fits its phase, if
+ * there is one. Without `stays`, it only leaves its queue. */
 void http_conn_update_eviction(struct http_conn *c, bool stays);
 /* Returns a connection that has to be closed because there are too many, or NULL. */
 struct http_conn *admission_find_surplus(const struct http_server *h);

@@ -1,5 +1,5 @@
-/* message.h - reads one request of HTTP/1.0 or 1.1 from bytes that arrive in parts. For this directory
- * only. It cannot include server.h, whose names the parser's header also has. */
+/* message.h - reads one request of HTTP/1.0 or 1.1 from bytes that arrive in parts. For this
+ * directory only. It cannot include server.h, whose names the parser's header also has. */
 #ifndef RAFTD_PORTS_HTTP_MESSAGE_H
 #define RAFTD_PORTS_HTTP_MESSAGE_H
 

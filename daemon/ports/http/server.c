@@ -153,7 +153,8 @@ static void sweep_run(struct http_server *h)
             h->cut_off += c->phase != CONN_READS_REQUEST && !only_awaits_close(c);
             turn_away(c, h->is_draining ? HTTP_STOPPING : HTTP_TOO_SLOW);
         } else {
-            http_conn_set_timed(c, c->is_ready || (waits_for_client(c) && timeout_of(c) != UINT32_MAX));
+            http_conn_set_timed(c, c->is_ready ||
+                                       (waits_for_client(c) && timeout_of(c) != UINT32_MAX));
         }
     }
     h->sweep_at = TAILQ_EMPTY(&h->timed) ? UINT64_MAX : h->now + HTTP_SWEEP_MS;

@@ -73,8 +73,8 @@ struct http_refusal { /* of a request that the server's user has not seen, or ca
 };
 
 struct http_screen {
-    /* Gets each new TCP connection, and must pass it to http_server_accept(), now or later. If it is
-     * NULL, all clients are allowed. */
+    /* Gets each new TCP connection, and must pass it to http_server_accept(), now or later. If
+     * it is NULL, all clients are allowed. */
     void (*client)(void *arg, int fd);
     void *arg;
 };
@@ -89,8 +89,8 @@ struct http_server_config {
     const struct buf *host_names;
     struct http_screen screen;
     void *user;
-    /* These two run within libevent's callbacks or a turn, so they only queue. on_request() returns the
-     * request's owner, which on_gone() gets when the connection ends. */
+    /* These two run within libevent's callbacks or a turn, so they only queue. on_request() returns
+     * the request's owner, which on_gone() gets when the connection ends. */
     void *(*on_request)(void *user, struct http_request *r);
     void (*on_gone)(void *owner);
     /* Appends the JSON of a refusal, and returns the status to send. `begin` has the first bytes

@@ -92,7 +92,8 @@ static void readable_cb(evutil_socket_t fd, short what, void *conn)
 {
     struct http_conn *c = conn;
     struct http_server *h = c->http;
-    size_t size = min_u64(read_allowance(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
+    size_t size =
+        min_u64(read_allowance(c), h->turn_bytes < TURN_BYTES ? HTTP_READ_MAX : READ_LITTLE);
 
     (void)fd;
     (void)what;
@@ -232,8 +233,9 @@ static bool advance(struct http_conn *c)
         intake_refuse(c, HTTP_TOO_FAR_AHEAD);
         return false;
     }
-    return !c->input_ended || !(c->cancels_at_eof || c->phase == CONN_READS_REQUEST || c->phase == CONN_HTTP2 ||
-                              (c->phase == CONN_DISCARDS && http_conn_unsent(c) == 0));
+    return !c->input_ended ||
+           !(c->cancels_at_eof || c->phase == CONN_READS_REQUEST || c->phase == CONN_HTTP2 ||
+             (c->phase == CONN_DISCARDS && http_conn_unsent(c) == 0));
 }
 
 static void step(struct http_conn *c)
@@ -242,7 +244,8 @@ static void step(struct http_conn *c)
         collect_session_output(c);
     }
     http_conn_clear_ready(c);
-    bool had_no_room = http_conn_unsent(c) >= HTTP_UNREAD_MAX || http_server_output_is_full(c->http);
+    bool had_no_room =
+        http_conn_unsent(c) >= HTTP_UNREAD_MAX || http_server_output_is_full(c->http);
     bool sends = http_conn_unsent(c) > 0 && !c->is_full;
     if ((sends && !send_out(c)) || !advance(c)) {
         http_conn_close(c);
@@ -277,8 +280,8 @@ struct http_conn *traffic_open(struct http_server *h, int fd, bool is_tcp)
 {
     struct http_conn *c = mem_alloc(sizeof *c);
 
-    *c =
-        (struct http_conn){.http = h, .fd = fd, .phase = CONN_READS_REQUEST, .timeout_ms = HTTP_REQUEST_MS};
+    *c = (struct http_conn){
+        .http = h, .fd = fd, .phase = CONN_READS_REQUEST, .timeout_ms = HTTP_REQUEST_MS};
     if (is_tcp) { /* the client may have connected before an inherited listener was tuned */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     }

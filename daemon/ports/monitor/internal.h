@@ -27,18 +27,18 @@ TAILQ_HEAD(monitor_calls, monitor_call);
 struct monitor {
     struct http_server *server;
     struct monitor_ops ops;
-    struct monitor_config config; /* listen[] is not kept */
-    mono_ms now;                  /* time of the turn */
-    struct monitor_state state;   /* as of this turn, for the requests that are being answered */
-    struct monitor_calls new_calls;   /* not handled yet */
+    struct monitor_config config;   /* listen[] is not kept */
+    mono_ms now;                    /* time of the turn */
+    struct monitor_state state;     /* as of this turn, for the requests that are being answered */
+    struct monitor_calls new_calls; /* not handled yet */
     struct monitor_calls pending;   /* waiting for monitor_answer() */
-    struct monitor_calls waiting; /* waiting for a change of the state */
+    struct monitor_calls waiting;   /* waiting for a change of the state */
     struct monitor_calls streams;
     struct {
         struct monitor_calls calls;
         uint32_t count;
-        uint64_t overview_hash;   /* overview_hash() as of the last overview */
-        mono_ms check_at; /* `overview_hash` is not compared before this time */
+        uint64_t overview_hash; /* overview_hash() as of the last overview */
+        mono_ms check_at;       /* `overview_hash` is not compared before this time */
         mono_ms beat_at, overview_at;
     } viewers;
     uint32_t watchers, checks;

@@ -92,7 +92,7 @@ static json_t *type_of(const struct flat_fields *all, const struct flat_field *f
         append(values, json_string(value));
     }
     return merge_objects(json_loads(fixed[type], 0, NULL),
-                json_pack("{s:o*}", "enum", unless_empty(values)));
+                         json_pack("{s:o*}", "enum", unless_empty(values)));
 }
 
 static json_t *nullable(json_t *type, bool is_nullable)
@@ -122,7 +122,8 @@ static json_t *object_of(const struct flat_fields *all, const char *parent)
             json_t *type =
                 nullable(f->type & F_LIST ? list_of(all, f) : type_of(all, f), f->type & F_NULL);
 
-            object_set(properties, name, merge_objects(json_pack("{s:s}", "description", f->help), type));
+            object_set(properties, name,
+                       merge_objects(json_pack("{s:s}", "description", f->help), type));
         }
     }
     return json_pack("{s:s, s:o*, s:o}", "type", "object", "required", unless_empty(required),
@@ -141,8 +142,9 @@ static json_t *schemas_of(const struct port *port)
 
         schema_fields(used.items[i], &all);
         object_set(schemas, used.items[i]->name,
-            merge_objects(merge_objects(schema, object_of(&all, "")),
-                 json_pack("{s:o*}", "additionalProperties", true_or_absent(all.count == 0))));
+                   merge_objects(merge_objects(schema, object_of(&all, "")),
+                                 json_pack("{s:o*}", "additionalProperties",
+                                           true_or_absent(all.count == 0))));
     }
     return schemas;
 }
@@ -154,8 +156,8 @@ static void add_plain_content(json_t *content, const char *type, json_t *help)
     bool is_text = strncmp(type, "text/", strlen("text/")) == 0;
 
     object_set(content, type,
-        json_pack("{s:{s:s, s:s*, s:o*}}", "schema", "type", "string", "format",
-                  is_text ? NULL : "binary", "description", help));
+               json_pack("{s:{s:s, s:s*, s:o*}}", "schema", "type", "string", "format",
+                         is_text ? NULL : "binary", "description", help));
 }
 
 /* Adds the media type `type` to `content`, with the schemas that are named in the space-separated
@@ -191,11 +193,12 @@ static json_t *content_of(const struct port *port, const struct http_outcome *ou
     }
     if (outcome->lines) {
         add_json_content(content, HTTP_TYPE_NDJSON, outcome->lines);
-        add_plain_content(content, HTTP_TYPE_EVENTS,
-                  json_sprintf("Server-Sent Events, unless Accept has " HTTP_TYPE_NDJSON
-                               ". The schema of that type describes each of its lines, and the "
-                               "data of each event. %s",
-                               port->events));
+        add_plain_content(
+            content, HTTP_TYPE_EVENTS,
+            json_sprintf("Server-Sent Events, unless Accept has " HTTP_TYPE_NDJSON
+                         ". The schema of that type describes each of its lines, and the "
+                         "data of each event. %s",
+                         port->events));
     }
     return unless_empty(content);
 }
@@ -233,8 +236,8 @@ static json_t *responses_of(const struct port *port, const struct http_operation
     for (const struct http_outcome *outcome = o->outcomes; outcome->status; outcome++) {
         (void)snprintf(shared, sizeof shared, "Error%d", outcome->status);
         object_set(responses, shared + strlen("Error"),
-            outcome->help ? response(port, outcome, o->has_etag && outcome->status < 400)
-                          : reference("responses", shared));
+                   outcome->help ? response(port, outcome, o->has_etag && outcome->status < 400)
+                                 : reference("responses", shared));
     }
     object_set(responses, "default", reference("responses", "OtherError"));
     return responses;
@@ -353,9 +356,9 @@ static json_t *document_of(const struct port *port)
                                 "The port that has served this document.");
     /* `{}` makes authentication optional, because a port may have no users configured. */
     json_t *security = json_pack(port->has_users ? "[{s:[]}, {s:[]}, {}]" : "[]", "basic", "token");
-    json_t *components =
-        json_pack("{s:o, s:o, s:o*}", "schemas", schemas_of(port), "responses", error_responses(port),
-                  "securitySchemes", port->has_users ? security_schemes() : NULL);
+    json_t *components = json_pack("{s:o, s:o, s:o*}", "schemas", schemas_of(port), "responses",
+                                   error_responses(port), "securitySchemes",
+                                   port->has_users ? security_schemes() : NULL);
 
     return json_pack("{s:s, s:o, s:o, s:o, s:o, s:o}", "openapi", "3.0.3", "info", info, "servers",
                      servers, "security", security, "paths", paths_of(port), "components",

@@ -35,7 +35,8 @@ bool schema_next_word(const char **words, char word[SCHEMA_WORD_SIZE])
 
 /* ---- Fields ---- */
 
-static struct flat_field *add_flat_field(struct flat_fields *out, const struct field *f, unsigned type)
+static struct flat_field *add_flat_field(struct flat_fields *out, const struct field *f,
+                                         unsigned type)
 {
     rd_assert(out->count < SCHEMA_FIELDS_MAX && strlen(f->help) < sizeof out->items->help);
     struct flat_field *added = &out->items[out->count++];

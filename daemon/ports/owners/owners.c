@@ -56,7 +56,8 @@ struct owners {
     const char *mount; /* NULL if cgroup2 is not mounted */
     int epoll;         /* libevent has no EPOLLPRI */
     LIST_HEAD(, watched_group) groups;
-    LIST_HEAD(, watched_group) by_number[BUCKETS], by_pid[BUCKETS]; /* a listed group has the pid 0 */
+    LIST_HEAD(, watched_group)
+    by_number[BUCKETS], by_pid[BUCKETS]; /* a listed group has the pid 0 */
     uint32_t count, sidecars;
     uint64_t descriptors; /* client_limit_descriptors() */
     mono_ms full_logged_until;
@@ -160,7 +161,7 @@ static bool has_room(struct owners *o, int directory)
 
 /* Starts watching the group that is open as `directory`. Returns NULL if it cannot be watched. */
 static struct watched_group *group_new(struct owners *o, int directory, const char *path,
-                               const struct client_origin *origin, bool is_listed)
+                                       const struct client_origin *origin, bool is_listed)
 {
     if (!has_room(o, directory)) {
         return NULL;
@@ -168,13 +169,13 @@ static struct watched_group *group_new(struct owners *o, int directory, const ch
     struct watched_group *g = mem_alloc(sizeof *g);
 
     *g = (struct watched_group){.all = o,
-                        .number = ++o->numbers,
-                        .id = cgroup_id(directory),
-                        .path = mem_strdup(path),
-                        .is_listed = is_listed,
-                        .events = cgroup_open_events(directory),
-                        .pidfd = -1,
-                        .verified_at = now_of(o)};
+                                .number = ++o->numbers,
+                                .id = cgroup_id(directory),
+                                .path = mem_strdup(path),
+                                .is_listed = is_listed,
+                                .events = cgroup_open_events(directory),
+                                .pidfd = -1,
+                                .verified_at = now_of(o)};
     LIST_INSERT_HEAD(&o->groups, g, link);
     LIST_INSERT_HEAD(&o->by_number[g->number % BUCKETS], g, number_link);
     LIST_INSERT_HEAD(&o->by_pid[is_listed ? 0 : origin->pid % BUCKETS], g, pid_link);
@@ -254,8 +255,8 @@ static struct watched_group *find_watched(const struct owners *o, pid_t pid, uin
 /* Checks that the client is in the group `path`, and returns that group, which is then watched.
  * Returns NULL if it cannot be watched, or if the client is not in it: a client in a container may
  * send a path that means another group here. */
-static struct watched_group *verify(struct owners *o, const struct client_origin *origin, const char *path,
-                            bool is_listed)
+static struct watched_group *verify(struct owners *o, const struct client_origin *origin,
+                                    const char *path, bool is_listed)
 {
     int directory = cgroup_open(o->mount, path);
     struct watched_group *g = NULL;
@@ -274,8 +275,8 @@ static struct watched_group *verify(struct owners *o, const struct client_origin
 
 /* ---- Groups that clients name ---- */
 
-void owners_check_named(struct owners *o, struct call *call, struct client_origin *origin, pid_t pid,
-                        const struct blob *path, uint32_t linger_ms)
+void owners_check_named(struct owners *o, struct call *call, struct client_origin *origin,
+                        pid_t pid, const struct blob *path, uint32_t linger_ms)
 {
     if (!o->mount || pid <= 0 || !may_bind(call) || memchr(path->data, 0, path->size)) {
         return;
@@ -563,7 +564,8 @@ uint64_t owners_leases(const struct owners *o, const char *path)
     uint64_t count = 0;
 
     LIST_FOREACH (g, &o->groups, link) {
-        count += !path || (g->is_listed && strcmp(g->path, path) == 0) ? g->owner.bindings_count : 0;
+        count +=
+            !path || (g->is_listed && strcmp(g->path, path) == 0) ? g->owner.bindings_count : 0;
     }
     return count;
 }

@@ -20,11 +20,11 @@ enum { OWNERS_SPARE = 1024, OWNERS_LISTED_MAX = 8 };
 
 struct owners;
 
-struct client_origin {      /* what is known about the client of one connection; all zeros at first */
-    uint64_t number; /* of its owner; 0 if it has none */
-    uint64_t list;   /* the version of [api] lease_cgroup that it was compared with */
-    pid_t pid;       /* of the client of a Unix socket */
-    uint64_t group;  /* the id of the group of a TCP socket */
+struct client_origin { /* what is known about the client of one connection; all zeros at first */
+    uint64_t number;   /* of its owner; 0 if it has none */
+    uint64_t list;     /* the version of [api] lease_cgroup that it was compared with */
+    pid_t pid;         /* of the client of a Unix socket */
+    uint64_t group;    /* the id of the group of a TCP socket */
     struct tcp_end end;
 };
 
@@ -47,8 +47,8 @@ bool owners_has_list(const struct owners *o);
 /* Makes the control group `path`, which the client has named, the owner of the call's lease, if
  * process `pid` really is in it. The client's work may continue for `linger_ms` after the group has
  * ended, as a virtual IP does, and its leases are not revoked before that. */
-void owners_check_named(struct owners *o, struct call *call, struct client_origin *origin, pid_t pid,
-                        const struct blob *path, uint32_t linger_ms);
+void owners_check_named(struct owners *o, struct call *call, struct client_origin *origin,
+                        pid_t pid, const struct blob *path, uint32_t linger_ms);
 /* Makes a group of [api] lease_cgroup the owner of the call's lease, if the client at the other end
  * of the TCP or Unix socket `fd` is in that group. */
 void owners_check_listed(struct owners *o, struct call *call, struct client_origin *origin, int fd);

@@ -73,12 +73,13 @@ static int print_json(const struct bench *b, struct ctl_error *e)
     double rate = (double)(uint64_t)(ops_per_s(s) * 10 + 0.5) / 10;
     json_t *by_code = json_pack("{}");
     json_t *all = json_pack(
-        "{s:o, s:o, s:f, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o}", "ops", ctl_json_number(s->ops),
-        "errors", ctl_json_number(s->errors), "ops_per_s", rate, "p50_us",
+        "{s:o, s:o, s:f, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o}", "ops",
+        ctl_json_number(s->ops), "errors", ctl_json_number(s->errors), "ops_per_s", rate, "p50_us",
         ctl_json_number(histogram_percentile(&s->latency_us, 500)), "p99_us",
-        ctl_json_number(histogram_percentile(&s->latency_us, 990)), "max_us", ctl_json_number(s->latency_us.max),
-        "op", b->phase.op == LOAD_PUT ? "put" : "get", "clients", ctl_json_number(b->phase.clients),
-        "connections", ctl_json_number(b->config.connections), "size", ctl_json_number(b->config.value_size),
+        ctl_json_number(histogram_percentile(&s->latency_us, 990)), "max_us",
+        ctl_json_number(s->latency_us.max), "op", b->phase.op == LOAD_PUT ? "put" : "get",
+        "clients", ctl_json_number(b->phase.clients), "connections",
+        ctl_json_number(b->config.connections), "size", ctl_json_number(b->config.value_size),
         "elapsed_ms", ctl_json_number(s->elapsed_us / 1000), "errors_by_code", by_code);
 
     for (uint32_t i = 0; i < s->codes_count; i++) {
@@ -102,7 +103,8 @@ static int print_text(const struct bench *b, struct ctl_error *e)
                ops_per_s(s));
     buf_printf(&out, "latency     p50 %.3f ms, p99 %.3f ms, max %.3f ms\n",
                (double)histogram_percentile(&s->latency_us, 500) / 1000,
-               (double)histogram_percentile(&s->latency_us, 990) / 1000, (double)s->latency_us.max / 1000);
+               (double)histogram_percentile(&s->latency_us, 990) / 1000,
+               (double)s->latency_us.max / 1000);
     buf_printf(&out, "errors      %" PRIu64, s->errors);
     for (uint32_t i = 0; i < s->codes_count; i++) {
         buf_printf(&out, "%s%s %" PRIu64, i ? ", " : " (", ctl_code_name(s->codes[i].code),

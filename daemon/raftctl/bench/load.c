@@ -227,7 +227,8 @@ static int conn_lost(struct load_generator *l, struct ctl_error *e, const char *
                     l->config.ctl->socket, l->stats->ops, what);
 }
 
-static int take_replies(struct load_generator *l, struct buf *in, uint64_t now_us, struct ctl_error *e)
+static int take_replies(struct load_generator *l, struct buf *in, uint64_t now_us,
+                        struct ctl_error *e)
 {
     struct frame frame;
     struct admin_reply reply;
@@ -334,7 +335,8 @@ static int poll_connections(struct load_generator *l, struct ctl_error *e)
 int load_run(struct load_generator *l, const struct load_phase *phase, struct load_stats *stats,
              struct ctl_error *e)
 {
-    /* raftd answers each request before its timeout. If that has long passed, no answer will come. */
+    /* raftd answers each request before its timeout. If that has long passed, no answer will
+     * come. */
     const uint64_t quiet_us = (l->config.ctl->timeout_ms + CTL_GRACE_MS) * 1000;
     uint64_t now_us = mono_now_us();
     int code = 0;

@@ -1,7 +1,7 @@
 /* load.h - the load of `bench`: many clients, each with one open request, share a few connections.
  *
- * The id of a request is the number of its client. Sockets are read and written in large pieces: the
- * next requests after one read are sent with one write. After an error a client pauses, so that
+ * The id of a request is the number of its client. Sockets are read and written in large pieces:
+ * the next requests after one read are sent with one write. After an error a client pauses, so that
  * a cluster without a leader does not get many requests. Threads: one. */
 #ifndef RAFTD_RAFTCTL_BENCH_LOAD_H
 #define RAFTD_RAFTCTL_BENCH_LOAD_H
@@ -43,8 +43,8 @@ struct load_config {
 struct load_phase {
     enum load_op op;
     uint32_t clients; /* <= clients_max */
-    /* How long to use random keys. 0: use each key once, in order, until the first refusal. LOAD_DEL
-     * then skips keys that no earlier phase may have put. */
+    /* How long to use random keys. 0: use each key once, in order, until the first refusal.
+     * LOAD_DEL then skips keys that no earlier phase may have put. */
     uint64_t duration_ms;
     const volatile sig_atomic_t *stop; /* ends the phase early; may be NULL */
     bool shows_progress;               /* on stderr, each second */

@@ -14,8 +14,8 @@
 #include "client/terminal.h"
 #include "client/wait.h"
 #include "raftctl/cluster/endpoint.h"
-#include "raftctl/cluster/invite_line.h"
-#include "raftctl/cluster/member_word.h"
+#include "raftctl/cluster/invite_advice.h"
+#include "raftctl/cluster/member_resolve.h"
 
 static_assert(sizeof((struct admin_request *)0)->address == UNITS_ADDRESS_SIZE,
               "what was checked fits");
@@ -129,7 +129,7 @@ int changes_fetch_member_id(struct ctl *ctl, struct admin_request *req, struct c
 }
 
 int changes_add_server(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
-                struct ctl_error *e)
+                       struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill(inv, &req, e);
@@ -144,7 +144,8 @@ int changes_add_server(struct ctl *ctl, const struct invocation *inv, struct buf
 /* Sets the request's `member_id` to the member that already has the new address. This lets a
  * repeated set-address succeed although it names the member by its old address. Returns
  * -RD_ENOT_FOUND if there is no such member. */
-static int find_member_at_new_address(struct ctl *ctl, const struct command *command, struct admin_request *req)
+static int find_member_at_new_address(struct ctl *ctl, const struct command *command,
+                                      struct admin_request *req)
 {
     if (!strpbrk(req->text, ".:") || !req->address[0] || strlen(req->address) >= sizeof req->text) {
         return -RD_ENOT_FOUND;
@@ -156,7 +157,7 @@ static int find_member_at_new_address(struct ctl *ctl, const struct command *com
 }
 
 int changes_send_for_member(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
-                struct ctl_error *e)
+                            struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill(inv, &req, e);
@@ -229,8 +230,8 @@ static void put_node(const json_t *object, const char *id_key, const char *name_
 {
     const uint64_t id = answer_number(object, id_key, NONE);
 
-    terminal_put_safe(out,
-                  id == NONE ? "node -" : human_node_text(id, answer_text(object, name_key)).text);
+    terminal_put_safe(out, id == NONE ? "node -"
+                                      : human_node_text(id, answer_text(object, name_key)).text);
 }
 
 static void put_change_index(const json_t *answer, const char *more, struct buf *out)
@@ -297,7 +298,8 @@ void render_handover(const struct command_result *r, struct buf *out)
         terminal_printf(out, "nothing has moved: %s\n", answer_text(r->answer, "reason"));
         return;
     }
-    terminal_put_safe(out, from == NONE ? "node -" : human_member(from, from_name, are_namesakes).text);
+    terminal_put_safe(out,
+                      from == NONE ? "node -" : human_member(from, from_name, are_namesakes).text);
     if (to != NONE && to == from) {
         buf_put_str(out, " leads already\n");
         return;
@@ -305,7 +307,8 @@ void render_handover(const struct command_result *r, struct buf *out)
     buf_put_str(out, begun ? " is handing over" : " handed over");
     if (to != NONE) {
         buf_put_str(out, " to ");
-        terminal_put_safe(out, human_member(to, answer_text(r->answer, "to_name"), are_namesakes).text);
+        terminal_put_safe(out,
+                          human_member(to, answer_text(r->answer, "to_name"), are_namesakes).text);
     }
     if (!begun) {
         buf_printf(out, ", term %" PRIu64, term);

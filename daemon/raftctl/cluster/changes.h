@@ -22,8 +22,8 @@ void advise_if_silent(struct ctl *ctl, const struct invocation *inv, const json_
  * which may be `text` itself. Returns 0, or -RD_EUSAGE with the reason in `e`. */
 int changes_parse_address(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
 
-/* Checks and copies an address like changes_parse_address(), but adds the default port if `text` has
- * none. */
+/* Checks and copies an address like changes_parse_address(), but adds the default port if `text`
+ * has none. */
 int changes_parse_host(const char *text, char out[UNITS_ADDRESS_SIZE], struct ctl_error *e);
 /* If the request has no `member_id`, asks raftd for the id of the node at the request's address,
  * and stores it there. Returns 0 or a negative code. */

@@ -19,7 +19,7 @@
 enum {
     POLL_MS_MAX = 50,
     STANDBY_RETURN_MS = 3000, /* time for the standbys to learn that the pause has ended */
-    HOLDERS_MAX = 4,  /* `resume` waits for at most this many successive holders */
+    HOLDERS_MAX = 4,          /* `resume` waits for at most this many successive holders */
 };
 
 struct pause_wait {
@@ -44,7 +44,8 @@ static uint64_t fence_of(const json_t *lock)
 static bool is_stopping_or_starting(const json_t *lock)
 {
     return !answer_is_true(lock, "stuck") &&
-           (answer_is_true(lock, "stopping") || (answer_is_true(lock, "starting") && !is_paused(lock)));
+           (answer_is_true(lock, "stopping") ||
+            (answer_is_true(lock, "starting") && !is_paused(lock)));
 }
 
 static const char *what_is_awaited(const json_t *lock, struct buf *out)
@@ -73,8 +74,8 @@ static bool is_failing(const json_t *lock)
 }
 
 /* Returns true if the lock has settled, so that the wait can end. A free lock, or one with hosts
- * outside its queue, gets STANDBY_RETURN_MS first: a standby that has just lost its place has no status
- * record yet, so the lock may only seem unwanted. */
+ * outside its queue, gets STANDBY_RETURN_MS first: a standby that has just lost its place has no
+ * status record yet, so the lock may only seem unwanted. */
 static bool is_done(const struct pause_wait *w)
 {
     return answer_is_true(w->lock, "settled") &&
@@ -146,13 +147,16 @@ static int await_settled(struct pause_wait *w, struct ctl_error *e)
         if (code && !ctl_is_transient(code)) {
             return code;
         }
-        deadline = !code && has_no_timeout && is_stopping_or_starting(w->lock) ? ctl_deadline(limit_ms) : deadline;
+        deadline = !code && has_no_timeout && is_stopping_or_starting(w->lock)
+                       ? ctl_deadline(limit_ms)
+                       : deadline;
     }
     return 0;
 }
 
 /* Sends the pause or resume request, and keeps the answer in `w->lock`. Then makes the request
- * conditional on the answer's revision, so that poll_lock() can repeat it without changing anything. */
+ * conditional on the answer's revision, so that poll_lock() can repeat it without changing
+ * anything. */
 static int send_change(struct pause_wait *w, bool force, struct ctl_error *e)
 {
     w->request.force = force;

@@ -107,7 +107,8 @@ static bool awaits_hello(const json_t *status, uint64_t id)
 
 /* Prints raftd's warnings about settings that differ between the members. It first waits briefly
  * for the new member's hello, because a follower connects to that member only after the change. */
-void advise_of_different_settings(struct ctl *ctl, const struct invocation *inv, const json_t *answer)
+void advise_of_different_settings(struct ctl *ctl, const struct invocation *inv,
+                                  const json_t *answer)
 {
     const uint64_t id = answer_number(answer, "added", answer_number(answer, "id", 0));
     const mono_ms until = ctl_deadline(HELLO_MS);

@@ -29,7 +29,8 @@ void site_warning_put(const struct cluster_view *v, struct voter_change change, 
         sites_add(&after, newcomer ? newcomer->site : NULL);
     }
     for (uint32_t i = 0; i < after.count; i++) {
-        if (sites_is_first_of_critical(&after, i) && !sites_is_critical(&before, after.of_voters[i])) {
+        if (sites_is_first_of_critical(&after, i) &&
+            !sites_is_critical(&before, after.of_voters[i])) {
             buf_put_str(out, out->size == begin ? "after this change, " : "; ");
             sites_describe_critical(&after, after.of_voters[i], out);
         }
@@ -46,9 +47,8 @@ void advise_of_sites(struct ctl *ctl, const struct invocation *inv, const json_t
     if (inv->set[OPT_LEARNER]) {
         return;
     }
-    cluster_view_set(&v,
-                      command_query(ctl, "members", (struct admin_request){.timeout_ms = ASK_MS},
-                                    &(struct ctl_error){0}));
+    cluster_view_set(&v, command_query(ctl, "members", (struct admin_request){.timeout_ms = ASK_MS},
+                                       &(struct ctl_error){0}));
     site_warning_put(&v, change, &text);
     if (text.size) {
         command_warn(ctl, inv->command, buf_str(&text));

@@ -30,8 +30,8 @@ json_t *status_sort_members(const json_t *members);
  * sentences are too long for the table. */
 void status_put_connection_errors(const json_t *members, struct buf *out);
 
-/* The columns of the table that status_fill_member_table() fills. The caller passes an empty table, and
- * chooses which columns a narrow terminal may drop. */
+/* The columns of the table that status_fill_member_table() fills. The caller passes an empty table,
+ * and chooses which columns a narrow terminal may drop. */
 enum {
     MEMBER_NAME = 1,
     MEMBER_ID,

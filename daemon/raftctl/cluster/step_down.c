@@ -16,7 +16,7 @@
 #include "client/wait.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/holders.h"
-#include "raftctl/cluster/member_word.h"
+#include "raftctl/cluster/member_resolve.h"
 #include "raftctl/cluster/step_down.h"
 
 /* the longest interval between two polls of the holder; the first ones are shorter */
@@ -164,7 +164,8 @@ static int poll_until_moved(struct holder_wait *w, struct buf *printed, struct c
  * --timeout, the limit includes two TTLs, because a new leader may restart the lease. A holder that
  * was asked to step down renews its lease while it stops, so only its own --grace limits that
  * wait. */
-static int await_next_holder(struct holder_wait *w, const struct invocation *inv, struct ctl_error *e)
+static int await_next_holder(struct holder_wait *w, const struct invocation *inv,
+                             struct ctl_error *e)
 {
     struct buf printed = BUF_INIT;
 
@@ -185,7 +186,8 @@ int evict_holder(struct ctl *ctl, const struct invocation *inv, struct buf *answ
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = fill_holder(inv, &req, e);
     json_t *evicted = code ? NULL : command_ask_json(ctl, inv->command, &req, e);
-    struct holder_wait w = {.ctl = ctl, .name = req.key, .previous = evicted, .began = mono_now_ms()};
+    struct holder_wait w = {
+        .ctl = ctl, .name = req.key, .previous = evicted, .began = mono_now_ms()};
 
     code = evicted ? 0 : e->code;
     if (code == 0 && !inv->set[OPT_NO_WAIT]) {
@@ -256,7 +258,8 @@ static int fail_chosen_not_holder(const struct holder_wait *w, struct ctl_error 
         e, -RD_ETRANSFER_FAILED,
         "the holder has stepped down, but the program on %s has ended before it was ready, or "
         "was passed over: %s%s. raftctl history --lock has the reason",
-        put_holder_location(w->chosen, &chosen), w->now ? "the lock is held on " : "the lock is free",
+        put_holder_location(w->chosen, &chosen),
+        w->now ? "the lock is held on " : "the lock is free",
         w->now ? put_holder_location(w->now, &now) : "");
     buf_done(&chosen);
     buf_done(&now);
@@ -353,7 +356,7 @@ static int move_leadership(struct ctl *ctl, const struct invocation *inv, struct
 }
 
 int handover_leadership_or_lock(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
-                   struct ctl_error *e)
+                                struct ctl_error *e)
 {
     struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
     int code = inv->command->fill(inv, &req, e);

@@ -131,8 +131,9 @@ struct condition_wait {
     struct progress_line progress;
     struct buf progress_text; /* progress to print on stderr */
     bool met;
-    bool refused;             /* permission was refused once */
-    struct ctl_error connection_error; /* why raftd is unreachable; code 0 if it has answered since */
+    bool refused; /* permission was refused once */
+    struct ctl_error
+        connection_error; /* why raftd is unreachable; code 0 if it has answered since */
 };
 
 /* Shows on a terminal what the command waits for. `answers` is false if raftd is unreachable. The
@@ -182,7 +183,8 @@ static void handle_status(struct condition_wait *w, const json_t *status)
 /* Returns an error if this node has been removed, so that the condition can never be met, and
  * otherwise 0. No other state is final: an empty node can be added, and a learner can be
  * promoted. */
-static int fail_if_removed(const struct condition_wait *w, const json_t *answer, struct ctl_error *e)
+static int fail_if_removed(const struct condition_wait *w, const json_t *answer,
+                           struct ctl_error *e)
 {
     return answer_is(answer, "state", "removed")
                ? ctl_fail(e, -RD_EREMOVED, "cannot wait for %s: this node was %s",
@@ -190,7 +192,8 @@ static int fail_if_removed(const struct condition_wait *w, const json_t *answer,
                : 0;
 }
 
-static int handle_reply(struct condition_wait *w, const struct admin_reply *reply, struct ctl_error *e)
+static int handle_reply(struct condition_wait *w, const struct admin_reply *reply,
+                        struct ctl_error *e)
 {
     if (reply->code) {
         int code = command_fail_refused(w->command, reply, e);
@@ -240,7 +243,7 @@ static int wait_step(struct condition_wait *w, struct ctl_error *e)
     if (asks && mono_now_ms() >= w->status_due) {
         w->status_open = true;
         return map_send_error(client_send_name(w->ctl->client, "status", w->ctl->timeout_ms,
-                                     ctl_deadline(w->ctl->timeout_ms), &w->status_id, e));
+                                               ctl_deadline(w->ctl->timeout_ms), &w->status_id, e));
     }
     int code = client_receive(w->ctl->client, until, &reply, e);
     if (code == -RD_ETIMEOUT) {
@@ -293,8 +296,8 @@ static int fail_with_timeout(struct condition_wait *w, struct ctl_error *e)
     if (!why[0]) {
         return e->code;
     }
-    (void)ctl_fail(e, w->connection_error.code ? w->connection_error.code : -RD_ETIMEOUT, "waited for %s for %s: %s",
-                   ctl_options[OPT_FOR].choices[w->what],
+    (void)ctl_fail(e, w->connection_error.code ? w->connection_error.code : -RD_ETIMEOUT,
+                   "waited for %s for %s: %s", ctl_options[OPT_FOR].choices[w->what],
                    human_duration_text(mono_now_ms() - w->started).text, why);
     e->leader = w->leader;
     return e->code;
@@ -314,12 +317,12 @@ static int print_waited(const struct condition_wait *w, struct ctl_error *e)
 int wait_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct condition_wait w = {.ctl = ctl,
-                     .command = inv->command,
-                     .what = (enum wait_for)inv->number[OPT_FOR],
-                     .lock = inv->text[OPT_LOCK],
-                     .needs_status = inv->number[OPT_FOR] == WAIT_CAUGHT_UP,
-                     .started = mono_now_ms(),
-                     .deadline = ctl_deadline(ctl->timeout_ms)};
+                               .command = inv->command,
+                               .what = (enum wait_for)inv->number[OPT_FOR],
+                               .lock = inv->text[OPT_LOCK],
+                               .needs_status = inv->number[OPT_FOR] == WAIT_CAUGHT_UP,
+                               .started = mono_now_ms(),
+                               .deadline = ctl_deadline(ctl->timeout_ms)};
     int code = lock_state_check_name(inv, e);
 
     if (code) {

@@ -58,7 +58,8 @@ static bool says_unconfirmed(const struct blob *result)
 
 /* Handles one reply to the backup request, and appends its piece to the file. Returns 0, 1 after
  * the last reply, or a negative code. */
-static int take_reply(struct backup_download *t, const struct admin_reply *reply, struct ctl_error *e)
+static int take_reply(struct backup_download *t, const struct admin_reply *reply,
+                      struct ctl_error *e)
 {
     if (client_is_refusal(reply) || (reply->id == t->request && reply->code)) {
         return command_fail_refused(t->command, reply, e);
@@ -116,7 +117,9 @@ static int download_backup(struct backup_download *t, const char *path, struct c
 {
     int code = backup_create(&t->file, path, e);
 
-    t->progress_at = !t->ctl->quiet && isatty(STDERR_FILENO) ? mono_now_ms() + BACKUP_PROGRESS_DELAY_MS : UINT64_MAX;
+    t->progress_at = !t->ctl->quiet && isatty(STDERR_FILENO)
+                         ? mono_now_ms() + BACKUP_PROGRESS_DELAY_MS
+                         : UINT64_MAX;
     code = code ? code : download_pieces(t, e);
     (void)fputs(t->has_shown_progress ? "\r\033[K" : "", stderr);
     return code ? code : backup_verify(&t->file, &t->backup, e);
@@ -241,7 +244,8 @@ static int add_to_full_series(struct backup_download *t, struct series *series, 
                              : "Free space there: the newest intact backup always stays");
 }
 
-static int to_series(struct backup_download *t, const char *directory, uint64_t keep, struct ctl_error *e)
+static int to_series(struct backup_download *t, const char *directory, uint64_t keep,
+                     struct ctl_error *e)
 {
     struct series series;
     uint64_t removed = 0;
@@ -328,8 +332,8 @@ static int back_up(struct ctl *ctl, const struct invocation *inv, struct ctl_err
         return ctl_fail(e, -RD_EUSAGE, "--keep needs a directory, and - is standard output");
     }
     int code = ctl->stdout_is_data ? to_stdout(&t, e)
-               : keep       ? to_series(&t, path, keep, e)
-                            : to_file(&t, path, e);
+               : keep              ? to_series(&t, path, keep, e)
+                                   : to_file(&t, path, e);
     backup_close(&t.file);
     backup_done(&t.backup);
     return code;
@@ -340,7 +344,8 @@ int backup_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
     if (inv->set[OPT_FORGET]) {
         return forget_series(ctl, inv, e);
     }
-    const bool is_reported = inv->set[OPT_KEEP_NEWEST] && !ctl->stdout_is_data && report_step(ctl, "begun", NULL);
+    const bool is_reported =
+        inv->set[OPT_KEEP_NEWEST] && !ctl->stdout_is_data && report_step(ctl, "begun", NULL);
     const int code = back_up(ctl, inv, e);
 
     if (is_reported) {

@@ -233,7 +233,8 @@ static int take_end(struct backup_reader *r)
 static int read_backup(int fd, const char *name, bool keeps_rows, struct backup_info *out,
                        struct ctl_error *e)
 {
-    struct backup_reader r = {.name = name, .fd = fd, .backup = out, .audit = audit_new(), .error = e};
+    struct backup_reader r = {
+        .name = name, .fd = fd, .backup = out, .audit = audit_new(), .error = e};
 
     *out = (struct backup_info){.state = keeps_rows ? state_new() : NULL};
     buf_reserve(&r.buf, 1);
@@ -278,7 +279,8 @@ const char *backup_file_name(const char *file)
     return strcmp(file, "-") == 0 ? "standard input" : file;
 }
 
-static int read_operand(const char *file, bool keeps_rows, struct backup_info *out, struct ctl_error *e)
+static int read_operand(const char *file, bool keeps_rows, struct backup_info *out,
+                        struct ctl_error *e)
 {
     if (!file[0]) {
         return ctl_fail(e, -RD_EUSAGE, "the name of the FILE is empty");

@@ -12,7 +12,7 @@
 #include "client/output.h"
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/child.h"
-#include "raftctl/data/look.h"
+#include "raftctl/data/dir_summary.h"
 #include "raftctl/data/target.h"
 
 /* ---- JSON ---- */
@@ -38,10 +38,10 @@ static json_t *members_json(const struct raft_membership *m)
 
     for (uint32_t i = 0; i < m->members_count; i++) {
         const struct raft_member *member = &m->members[i];
-        (void)json_array_append_new(list,
-                                    json_pack("{s:o, s:s, s:s, s:o}", "id", ctl_json_number(member->id),
-                                              "role", role_text(member), "address", member->address,
-                                              "store_id", uuid_json(&member->store)));
+        (void)json_array_append_new(list, json_pack("{s:o, s:s, s:s, s:o}", "id",
+                                                    ctl_json_number(member->id), "role",
+                                                    role_text(member), "address", member->address,
+                                                    "store_id", uuid_json(&member->store)));
     }
     return list;
 }
@@ -55,15 +55,16 @@ static json_t *summary_json(const struct dir_summary *l)
                             ctl_json_number(f->id), "store_id", uuid_json(&f->store), "cluster_id",
                             uuid_json(&f->cluster), "incarnation", ctl_json_number(f->incarnation),
                             "term", ctl_json_number(f->term), "vote", ctl_json_number(f->vote));
-    json_t *log =
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", ctl_json_number(f->base.index),
-                  "first_index", ctl_json_number(f->first), "last_index", ctl_json_number(f->last),
-                  "last_term", ctl_json_number(f->last_term), "last_chain",
-                  json_sprintf("%016" PRIx64, f->last_chain), "entries_bytes",
-                  ctl_json_number(f->entries_bytes), "journal_entries", ctl_json_number(f->journal_entries));
-    json_t *state = json_pack("{s:o, s:o, s:o}", "applied_index", ctl_json_number(f->applied.at.index),
-                              "revision", ctl_json_number(f->applied.revision), "digest",
-                              json_sprintf("%016" PRIx64, f->applied.digest));
+    json_t *log = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "base_index", ctl_json_number(f->base.index),
+        "first_index", ctl_json_number(f->first), "last_index", ctl_json_number(f->last),
+        "last_term", ctl_json_number(f->last_term), "last_chain",
+        json_sprintf("%016" PRIx64, f->last_chain), "entries_bytes",
+        ctl_json_number(f->entries_bytes), "journal_entries", ctl_json_number(f->journal_entries));
+    json_t *state =
+        json_pack("{s:o, s:o, s:o}", "applied_index", ctl_json_number(f->applied.at.index),
+                  "revision", ctl_json_number(f->applied.revision), "digest",
+                  json_sprintf("%016" PRIx64, f->applied.digest));
     json_t *members = json_pack(
         "{s:o, s:o, s:o, s:b}", "membership_index", ctl_json_number(f->membership_index), "members",
         members_json(&l->membership), "role", member ? json_string(role_text(member)) : json_null(),
@@ -108,7 +109,8 @@ static void put_members(const struct dir_summary *l, struct buf *out)
                    member == dir_summary_member(l) ? " (this node)" : "");
     }
     if (dir_summary_removed_at(l)) {
-        buf_printf(out, "          this node was removed by entry %" PRIu64 "\n", dir_summary_removed_at(l));
+        buf_printf(out, "          this node was removed by entry %" PRIu64 "\n",
+                   dir_summary_removed_at(l));
     } else if (m->members_count && !dir_summary_member(l)) {
         buf_put_str(out, "          this node is not one of them\n");
     }

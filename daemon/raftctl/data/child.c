@@ -18,7 +18,7 @@
 enum { REASON_SIZE = 4096 };
 
 struct child_result { /* memory that the child writes and the parent reads */
-    bool done;  /* the job has returned */
+    bool done;        /* the job has returned */
     int code;
     char reason[REASON_SIZE]; /* the first error that the child has logged */
     uint8_t answer[];
@@ -97,9 +97,10 @@ static void become_owner(const char *data_dir)
 
 /* ---- The parent ---- */
 
-/* Appends the first error that the child has logged, or else how it has ended. A child that exits from
- * a signal handler cannot log, and writes its last words to stderr. */
-static void read_reason(int stderr_fd, const struct child_result *shared, int status, struct buf *out)
+/* Appends the first error that the child has logged, or else how it has ended. A child that exits
+ * from a signal handler cannot log, and writes its last words to stderr. */
+static void read_reason(int stderr_fd, const struct child_result *shared, int status,
+                        struct buf *out)
 {
     char words[REASON_SIZE] = "";
 

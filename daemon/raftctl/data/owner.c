@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/accounts.h"
-#include "raftctl/data/place.h"
+#include "raftctl/data/safe_file.h"
 
 #define SERVICE_USER "raftd"
 

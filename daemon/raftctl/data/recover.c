@@ -11,9 +11,9 @@
 #include "core/node/locks/eviction.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/data/child.h"
+#include "raftctl/data/counters.h"
+#include "raftctl/data/dir_summary.h"
 #include "raftctl/data/leased.h"
-#include "raftctl/data/look.h"
-#include "raftctl/data/numbers.h"
 #include "raftctl/data/target.h"
 
 struct survivor {
@@ -105,7 +105,8 @@ static const char *put_members(const struct raft_membership *m,
     return buf_str(out);
 }
 
-static int check_data(const struct recover_request *a, const struct dir_summary *l, struct ctl_error *e)
+static int check_data(const struct recover_request *a, const struct dir_summary *l,
+                      struct ctl_error *e)
 {
     raft_id id = l->found.id;
 
@@ -137,7 +138,8 @@ static int check_data(const struct recover_request *a, const struct dir_summary 
 }
 
 /* Fails unless each node of --members is a member that has joined, and this node is among them. */
-static int check_listed(const struct recover_request *a, const struct dir_summary *l, struct ctl_error *e)
+static int check_listed(const struct recover_request *a, const struct dir_summary *l,
+                        struct ctl_error *e)
 {
     for (const struct survivor *s = a->members; s < a->members + a->count; s++) {
         const struct raft_member *member = membership_find(&l->membership, s->id);
@@ -287,8 +289,8 @@ static int write_snapshot(struct store_offline *o, const struct recover_plan *p,
         .rows = rows,
         .rows_count = r->rows.count,
         .applied = {.at = {.term = p->numbers.term, .membership = membership_encode(&p->after)},
-                 .revision = state_revision(r->state),
-                 .digest = state_digest(r->state)}};
+                    .revision = state_revision(r->state),
+                    .digest = state_digest(r->state)}};
     int code = store_offline_replace_log(o, &state);
 
     blob_unref(state.applied.at.membership);
@@ -298,7 +300,8 @@ static int write_snapshot(struct store_offline *o, const struct recover_plan *p,
 
 /* Replays the whole log, chooses the new revision and term, and with --force writes the result.
  * Without --force, it only finds out whether that is possible. */
-static int carry_out(struct store_offline *o, const struct recover_request *a, struct recover_plan *p)
+static int carry_out(struct store_offline *o, const struct recover_request *a,
+                     struct recover_plan *p)
 {
     struct replay r = {.state = state_new(),
                        .anew = p->summary.state_is_bad || p->summary.found.applied.at.index == 0,
@@ -308,7 +311,7 @@ static int carry_out(struct store_offline *o, const struct recover_request *a, s
     code = code ? code : store_offline_entries(o, entry_cb, &r);
     if (code == 0) {
         const struct counters_stored stored = {state_revision(r.state), p->summary.found.term,
-                                              p->summary.found.used_by};
+                                               p->summary.found.used_by};
         code = counters_choose(&a->wish, &stored, &p->numbers, &p->refused);
         leased_find(r.state, &p->leased);
     }
@@ -354,8 +357,8 @@ static void print_advice(const struct ctl *ctl, const struct leased_keys *leased
     buf_done(&advice);
 }
 
-static int refuse_unforced(const struct ctl *ctl, const struct recover_request *a, const struct recover_plan *p,
-                           struct ctl_error *e)
+static int refuse_unforced(const struct ctl *ctl, const struct recover_request *a,
+                           const struct recover_plan *p, struct ctl_error *e)
 {
     const struct store_found *f = &p->summary.found;
     struct buf stay = BUF_INIT;
@@ -432,7 +435,8 @@ static int print(const struct ctl *ctl, const struct recover_plan *p, struct ctl
 
 int recover_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
-    struct recover_request request = {.force = inv->set[OPT_FORCE], .wish = counters_read_options(inv)};
+    struct recover_request request = {.force = inv->set[OPT_FORCE],
+                                      .wish = counters_read_options(inv)};
     struct target target;
     struct recover_plan *plan = mem_zalloc(sizeof *plan);
     struct buf reason = BUF_INIT;

@@ -7,7 +7,7 @@
 #include "client/error.h"
 #include "client/output.h"
 #include "raftctl/data/child.h"
-#include "raftctl/data/look.h"
+#include "raftctl/data/dir_summary.h"
 #include "raftctl/data/target.h"
 
 struct reset_request {
@@ -44,7 +44,8 @@ static int reset_in_child(const void *arg, void *answer)
     return code ? code : store_offline_reset(a->data_dir, &out->id);
 }
 
-static int refuse_unforced(const struct reset_request *a, const struct dir_summary *l, struct ctl_error *e)
+static int refuse_unforced(const struct reset_request *a, const struct dir_summary *l,
+                           struct ctl_error *e)
 {
     const struct store_found *f = &l->found;
 
@@ -66,7 +67,8 @@ static int refuse_unforced(const struct reset_request *a, const struct dir_summa
         a->data_dir, f->id, l->membership.members_count, f->last, f->id);
 }
 
-static int print(const struct ctl *ctl, const struct reset_request *a, raft_id id, struct ctl_error *e)
+static int print(const struct ctl *ctl, const struct reset_request *a, raft_id id,
+                 struct ctl_error *e)
 {
     if (ctl->json) {
         return ctl_printf(e, "{}\n");

@@ -15,16 +15,16 @@
 #include "raftctl/data/backup_file.h"
 #include "raftctl/data/callers.h"
 #include "raftctl/data/child.h"
+#include "raftctl/data/counters.h"
+#include "raftctl/data/dir_summary.h"
 #include "raftctl/data/leased.h"
-#include "raftctl/data/look.h"
-#include "raftctl/data/numbers.h"
 #include "raftctl/data/owner.h"
 #include "raftctl/data/target.h"
 
 struct restore_plan {
     const char *file;
     const struct config *config; /* of the node; NULL: only --data-dir is given */
-    struct backup_info backup;        /* its state becomes the new one */
+    struct backup_info backup;   /* its state becomes the new one */
     bool are_stopped;            /* --applications-stopped */
     struct counters numbers;
     struct new_store new;
@@ -129,7 +129,8 @@ static int print(const struct ctl *ctl, const struct restore_plan *p, struct ctl
                f->self.address, revision, f->at.term);
     if (p->numbers.could_be_short) {
         buf_printf(&out,
-                   "\n" COUNTERS_LONG_TEXT " For that, empty %s before raftd starts, and restore again.",
+                   "\n" COUNTERS_LONG_TEXT
+                   " For that, empty %s before raftd starts, and restore again.",
                    f->data_dir);
     }
     leased_put_advice(&leased, p->are_stopped, &out);
@@ -162,7 +163,8 @@ static int make_for_raftd(const char *data_dir, const struct invocation *inv, st
     return owner_make_data_dir(&owner, data_dir, e);
 }
 
-static int make_store(const struct restore_plan *p, const struct invocation *inv, struct ctl_error *e)
+static int make_store(const struct restore_plan *p, const struct invocation *inv,
+                      struct ctl_error *e)
 {
     struct buf reason = BUF_INIT;
     int code = child_run(p->new.data_dir, new_store_create, &p->new, NULL, 0, &reason);
@@ -201,9 +203,9 @@ int restore_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
         return code;
     }
     struct restore_plan p = {.file = backup_file_name(inv->args[0]),
-                     .are_stopped = inv->set[OPT_APPLICATIONS_STOPPED],
-                     .new.data_dir = target.data_dir,
-                     .config = target.has_config ? &target.config : NULL};
+                             .are_stopped = inv->set[OPT_APPLICATIONS_STOPPED],
+                             .new.data_dir = target.data_dir,
+                             .config = target.has_config ? &target.config : NULL};
     code = backup_load_file(inv->args[0], &p.backup, e);
     code = code ? code : choose_self(&p, inv, e);
     code = code ? code : fill_beginning(&p, inv, e);

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "raftctl/data/place.h"
+#include "raftctl/data/safe_file.h"
 #include "supervisor/process/runner.h"
 
 enum { SYSTEMCTL_MS = 30000 };

@@ -133,8 +133,8 @@ static bool has_ended(const struct ctl *ctl, const struct standstill *s)
 
 /* Stops raftd with SIGTERM, and waits for its end. It does not use systemctl, so that the signal
  * reaches exactly the process that has said that it does no work. */
-static void stop_raftd(const struct ctl *ctl, const struct standstill *s, struct running_raftd_info seen,
-                       mono_ms deadline)
+static void stop_raftd(const struct ctl *ctl, const struct standstill *s,
+                       struct running_raftd_info seen, mono_ms deadline)
 {
     if (kill(seen.pid, SIGTERM)) {
         return;

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "client/output.h"
-#include "raftctl/data/place.h"
+#include "raftctl/data/safe_file.h"
 #include "raftctl/data/service.h"
 
 /* Returns true if the user has chosen the socket of another node than that of the default

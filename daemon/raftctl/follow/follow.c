@@ -166,7 +166,8 @@ static void wait_for_news(const struct follow *f)
 
 static bool hooks_are_behind(const struct follow *f)
 {
-    return !f->stops && !f->round.open && f->newest && follow_states_differ(f->round.state, f->newest);
+    return !f->stops && !f->round.open && f->newest &&
+           follow_states_differ(f->round.state, f->newest);
 }
 
 static void step_round(struct follow *f)
@@ -224,8 +225,8 @@ int follow_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *
         return ctl_fail(e, -RD_EINVALID, "cannot wait for signals");
     }
     f.stream = (struct follow_stream){.ctl = ctl,
-                               .lock = inv->text[OPT_LOCK],
-                               .silence_ms = options_number(inv, OPT_TIMEOUT, SILENCE_MS)};
+                                      .lock = inv->text[OPT_LOCK],
+                                      .silence_ms = options_number(inv, OPT_TIMEOUT, SILENCE_MS)};
     round_init(&f.round, inv->text[OPT_HOOK]);
     f.round.timeout_ms = options_number(inv, OPT_HOOK_TIMEOUT, HOOK_TIMEOUT_MS);
     f.round.json = ctl->json;

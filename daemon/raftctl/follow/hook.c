@@ -37,7 +37,8 @@ static const struct hook_variable {
 /* the last 4 rows are for locks */
 enum { VARIABLE_COUNT = sizeof hook_variables / sizeof hook_variables[0], LOCK_VARIABLES = 4 };
 
-static void put_variable(struct buf *out, const struct hook_variable *t, const char *event, const json_t *state)
+static void put_variable(struct buf *out, const struct hook_variable *t, const char *event,
+                         const json_t *state)
 {
     const json_t *object = t->of_leader ? json_object_get(state, "leader") : state;
     const json_t *field = json_object_get(object, t->key);
@@ -70,7 +71,8 @@ static bool is_hook_variable(const char *variable, int variables_count)
 static char **environment_new(const char *event, const json_t *state,
                               struct buf variables[VARIABLE_COUNT])
 {
-    int variables_count = answer_is_lock_state(state) ? VARIABLE_COUNT : VARIABLE_COUNT - LOCK_VARIABLES;
+    int variables_count =
+        answer_is_lock_state(state) ? VARIABLE_COUNT : VARIABLE_COUNT - LOCK_VARIABLES;
     size_t count = 0;
     size_t used = 0;
 

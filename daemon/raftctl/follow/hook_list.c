@@ -50,7 +50,7 @@ static bool is_dangling_link(const char *path)
 const char *hook_list_trouble(const struct hook_list *l)
 {
     return is_dangling_link(l->unusable) ? "is a link to nothing: mend it, or delete it"
-                                     : "is not executable: chmod +x it, or delete it";
+                                         : "is not executable: chmod +x it, or delete it";
 }
 
 void hook_list_add(struct hook_list *l, const char *path)

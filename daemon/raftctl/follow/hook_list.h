@@ -9,8 +9,8 @@
 struct hook_list { /* zeroed: empty */
     uint32_t count;
     char **paths; /* owned */
-    char
-        *unusable; /* a file that is not executable, or a link to nothing; owned; NULL: there is none */
+    char *
+        unusable; /* a file that is not executable, or a link to nothing; owned; NULL: there is none */
 };
 
 /* Lists the hooks at `path`: the executable files of a directory in byte order of their names, or

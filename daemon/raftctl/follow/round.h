@@ -24,9 +24,9 @@ struct round {
     uint32_t at;
     struct runner hook;
     struct hook_list failed; /* those of the list that failed */
-    bool listing_failed;           /* the list could not be made */
-    uint64_t retry_at;          /* when the failed hooks run again; UINT64_MAX: never */
-    uint64_t retry_delay_ms;       /* the current delay before that retry */
+    bool listing_failed;     /* the list could not be made */
+    uint64_t retry_at;       /* when the failed hooks run again; UINT64_MAX: never */
+    uint64_t retry_delay_ms; /* the current delay before that retry */
 };
 
 /* Initializes an idle round for the hooks at `path`. The caller sets `timeout_ms` and `json`

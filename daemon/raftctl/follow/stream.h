@@ -12,7 +12,8 @@
 #include "client/error.h"
 #include "supervisor/rules/retry.h"
 
-struct follow_stream {      /* the caller sets the first three fields, and closes ctl->client at the end */
+struct
+    follow_stream {  /* the caller sets the first three fields, and closes ctl->client at the end */
     struct ctl *ctl; /* borrowed; ctl->client is the connection, NULL if there is none */
     const char *lock;    /* borrowed; NULL to follow the leader */
     uint64_t silence_ms; /* after this time without an answer raftd counts as lost */

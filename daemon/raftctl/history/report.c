@@ -236,7 +236,7 @@ static bool find_units(struct report *r)
     }
     if (!answer) {
         record_missing(r, answers ? "the units of the applications" : "raftd's views and history",
-                     e.message);
+                       e.message);
     }
     json_decref(answer);
     return answers;
@@ -320,7 +320,8 @@ static void write_units(struct report *r)
  * application's own output may be private, so it is included only with --unit. */
 static void write_applications(struct report *r)
 {
-    struct report_part p = journal("the journal of raftctl, and systemd's lines about the applications");
+    struct report_part p =
+        journal("the journal of raftctl, and systemd's lines about the applications");
     char matches[UNITS_MAX][sizeof "UNIT=" + NAME_MAX];
 
     add_word(&p, "_COMM=raftctl");

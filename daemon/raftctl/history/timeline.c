@@ -76,8 +76,9 @@ static void put_result(const json_t *record, struct buf *out)
     if (answer_is(record, "result", "succeeded")) {
         buf_printf(out, "succeeded in %s", length_of(record, "took_ms").text);
     } else if (answer_is(record, "result", "failed")) {
-        buf_printf(out, "failed after %s with exit status %s%s%s", length_of(record, "took_ms").text,
-                   answer_digits(record, "status").text, error ? ", " : "", error ? error : "");
+        buf_printf(out, "failed after %s with exit status %s%s%s",
+                   length_of(record, "took_ms").text, answer_digits(record, "status").text,
+                   error ? ", " : "", error ? error : "");
     } else if (answer_is_true(record, "member_left")) {
         buf_put_str(out, "that member has left the cluster, and has reported no result");
     } else {

@@ -30,8 +30,8 @@ enum {
 
 /* ---- Commands ---- */
 
-static int parse(const struct command *commands, const struct shell_words *words, struct invocation *inv,
-                 struct ctl_error *e)
+static int parse(const struct command *commands, const struct shell_words *words,
+                 struct invocation *inv, struct ctl_error *e)
 {
     int code = options_parse(commands, words->count, words->word, inv, e);
 
@@ -223,8 +223,8 @@ static int run_all(struct command_batch *b, struct ctl_error *e)
 int batch_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct command_batch b = {.ctl = ctl,
-                      .pipeline = pipeline_new(ctl, print, &b),
-                      .lines = {.in = &b.in, .line_max = LINE_SIZE_MAX}};
+                              .pipeline = pipeline_new(ctl, print, &b),
+                              .lines = {.in = &b.in, .line_max = LINE_SIZE_MAX}};
 
     (void)inv;
     ctl->batch = true;

@@ -45,13 +45,14 @@ int state_quota_read(struct ctl *ctl, struct state_quota *out, struct ctl_error 
     const int code = status ? 0 : e->code;
 
     *out = (struct state_quota){answer_number(disk, "state_max_bytes", UINT64_MAX),
-                          answer_number(disk, "state_used_bytes", 0)};
+                                answer_number(disk, "state_used_bytes", 0)};
     json_decref(status);
     return code;
 }
 
 /* Fails if `size` exceeds `times` the quota, or `times` the size of the state if that is larger. */
-static int check_size(const struct text_parser *l, uint64_t size, uint64_t times, struct ctl_error *e)
+static int check_size(const struct text_parser *l, uint64_t size, uint64_t times,
+                      struct ctl_error *e)
 {
     struct state_quota quota;
 
@@ -317,9 +318,9 @@ int key_file_read(struct ctl *ctl, const char *path, struct key_list *out, struc
 {
     struct buf in = BUF_INIT;
     struct text_parser l = {.ctl = ctl,
-                      .name = path ? path : "standard input",
-                      .list = out,
-                      .reader = {.in = &in, .line_max = LINE_SIZE_MAX}};
+                            .name = path ? path : "standard input",
+                            .list = out,
+                            .reader = {.in = &in, .line_max = LINE_SIZE_MAX}};
     int code = path ? open_as_input(path) : 0;
 
     code = code ? fail_reading(l.name, code, e) : read_steps(&l, &in, e);

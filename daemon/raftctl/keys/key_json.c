@@ -22,8 +22,8 @@ struct key_json_reader {
     json_t *cut;   /* the last list, if it has more keys than it shows; owned */
     uint64_t cut_line;
     uint64_t ambiguous_line; /* of the first key outside a list that may be etcd's; 0: none */
-    uint64_t guess_line; /* the same, for a key whose fields are in raftd's order */
-    bool has_plain;      /* some key outside a list cannot be etcd's */
+    uint64_t guess_line;     /* the same, for a key whose fields are in raftd's order */
+    bool has_plain;          /* some key outside a list cannot be etcd's */
 };
 
 static int refuse(struct key_json_reader *r, uint64_t line, const char *what, const char *advice)
@@ -35,7 +35,8 @@ static int refuse(struct key_json_reader *r, uint64_t line, const char *what, co
 }
 
 /* Rejects input that is suspicious but may be intended. With --force, it only warns. */
-static int refuse_unforced(struct key_json_reader *r, uint64_t line, const char *what, const char *advice)
+static int refuse_unforced(struct key_json_reader *r, uint64_t line, const char *what,
+                           const char *advice)
 {
     if (!r->list->force) {
         return refuse(r, line, what, advice);

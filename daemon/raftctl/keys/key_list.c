@@ -6,7 +6,7 @@
 #include "base/minmax.h"
 #include "client/output.h"
 #include "client/terminal.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 enum { NAMES_MAX = 5, NAME_SIZE_MAX = 100 }; /* in messages */
 
@@ -16,7 +16,8 @@ static void put_name(const void *key, size_t size, struct buf *out)
     buf_put_str(out, size > NAME_SIZE_MAX ? "..." : "");
 }
 
-int key_list_locate_error(const struct key_list *l, const struct key_item *item, struct ctl_error *e)
+int key_list_locate_error(const struct key_list *l, const struct key_item *item,
+                          struct ctl_error *e)
 {
     struct buf name = BUF_INIT;
 

@@ -8,9 +8,9 @@
 
 struct key_item {
     struct blob *key, *value;
-    uint64_t place;    /* its line; in JSON, its number among the keys */
-    uint64_t occurrences;    /* how often the file has this key; 0: the item is finished */
-    uint64_t revision; /* of the key's last change in the cluster; 0: the key is absent */
+    uint64_t place;       /* its line; in JSON, its number among the keys */
+    uint64_t occurrences; /* how often the file has this key; 0: the item is finished */
+    uint64_t revision;    /* of the key's last change in the cluster; 0: the key is absent */
 };
 
 struct key_list {
@@ -19,7 +19,7 @@ struct key_list {
     struct key_item *items;
     uint32_t count, capacity;
     uint64_t size;           /* of the items, as the quota counts it */
-    uint64_t rejected;          /* keys that were left out because of `force` */
+    uint64_t rejected;       /* keys that were left out because of `force` */
     uint64_t leased;         /* keys that were left out because of a lease */
     struct buf leased_names; /* the first of their names, for a message */
 };
@@ -35,7 +35,8 @@ void key_list_skip_leased(struct key_list *l, const void *key, size_t key_size, 
 
 /* Prefixes the error's message with the item's location: "line 3: ", or in JSON "key 'a/b': ".
  * Returns e->code. */
-int key_list_locate_error(const struct key_list *l, const struct key_item *item, struct ctl_error *e);
+int key_list_locate_error(const struct key_list *l, const struct key_item *item,
+                          struct ctl_error *e);
 
 /* Keeps only the last item of each key. */
 void key_list_drop_repeated(struct key_list *l);

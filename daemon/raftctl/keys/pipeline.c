@@ -227,8 +227,9 @@ static void send_request(struct pipeline *p, struct admin_request *req, struct p
 
 /* Queues a request and sends it, after waiting for space in the pipeline. If `refused` is not NULL,
  * the request is not sent, and is answered with that error in its turn. */
-static int enqueue_request(struct pipeline *p, const struct command *command, struct admin_request *req,
-                   uint64_t line, struct ctl_error *refused, struct ctl_error *e)
+static int enqueue_request(struct pipeline *p, const struct command *command,
+                           struct admin_request *req, uint64_t line, struct ctl_error *refused,
+                           struct ctl_error *e)
 {
     const size_t size = req->value ? req->value->size : 0;
     int code = drain(p, req->key && is_on_its_way(p, req->key) ? 0 : SENT_MAX - 1, e);
@@ -240,7 +241,8 @@ static int enqueue_request(struct pipeline *p, const struct command *command, st
         return code;
     }
     struct pending_request *s = sent_at(p, p->count++);
-    *s = (struct pending_request){.line = line, .command = command, .key = blob_ref(req->key), .size = size};
+    *s = (struct pending_request){
+        .line = line, .command = command, .key = blob_ref(req->key), .size = size};
     p->bytes += size;
     command_name_request(command, req);
     if (refused) {
@@ -264,7 +266,7 @@ int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t lin
 }
 
 int pipeline_send_request(struct pipeline *p, const char *command, struct admin_request *req,
-                 struct ctl_error *e)
+                          struct ctl_error *e)
 {
     int code = enqueue_request(p, command_find(p->ctl->commands, command), req, 0, NULL, e);
 

@@ -31,7 +31,7 @@ int pipeline_send(struct pipeline *p, const struct invocation *inv, uint64_t lin
 
 /* Sends a request for the named command like pipeline_send(), and frees what the request owns. */
 int pipeline_send_request(struct pipeline *p, const char *command, struct admin_request *req,
-                 struct ctl_error *e);
+                          struct ctl_error *e);
 
 /* Waits for all answers. Returns 0, or the error code of the answer callback. */
 int pipeline_drain(struct pipeline *p, struct ctl_error *e);

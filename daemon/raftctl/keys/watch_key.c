@@ -9,7 +9,7 @@
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
-#include "client/resumed.h"
+#include "client/resumable_stream.h"
 #include "raftctl/keys/keys.h"
 
 struct watch_printer {
@@ -69,15 +69,15 @@ int watch_key_run(struct ctl *ctl, const struct invocation *inv, struct ctl_erro
 {
     struct watch_printer w = {.ctl = ctl};
     struct resumable_stream stream = {.ctl = ctl,
-                             .on_reply = print_complete,
-                             .user = &w,
-                             .command = inv->command,
-                             .request = {.command = "watch-key",
-                                         .timeout_ms = command_timeout(ctl, inv),
-                                         .prefix = inv->set[OPT_PREFIX],
-                                         .progress = true,
-                                         .after_set = inv->set[OPT_AFTER],
-                                         .after = inv->number[OPT_AFTER]}};
+                                      .on_reply = print_complete,
+                                      .user = &w,
+                                      .command = inv->command,
+                                      .request = {.command = "watch-key",
+                                                  .timeout_ms = command_timeout(ctl, inv),
+                                                  .prefix = inv->set[OPT_PREFIX],
+                                                  .progress = true,
+                                                  .after_set = inv->set[OPT_AFTER],
+                                                  .after = inv->number[OPT_AFTER]}};
     int code = stream.request.prefix ? fill_list(inv, &stream.request, e)
                                      : fill_with_key(inv, &stream.request, e);
 

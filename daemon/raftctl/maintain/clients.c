@@ -88,7 +88,7 @@ static void count_lease(struct clients *c, const json_t *lease, uint64_t waited_
 
     if (units_parse_hex_id(text, &id) ||
         !presence_lease_counts(ttl_ms, answer_number(lease, "remaining_ms", 0),
-                           c->began ? waited_ms : ttl_ms)) {
+                               c->began ? waited_ms : ttl_ms)) {
         return;
     }
     ANSWER_FOREACH (key, json_object_get(lease, "keys")) {
@@ -221,8 +221,9 @@ json_t *clients_encode(const struct clients *c)
         const struct client_group *g = &c->groups[i];
 
         (void)json_object_set_new(groups, g->name,
-                                  json_pack("{s:o,s:o,s:b}", "count", ctl_json_number(g->found.count),
-                                            "sum", ctl_json_number(g->found.sum), "queue", g->is_queue));
+                                  json_pack("{s:o,s:o,s:b}", "count",
+                                            ctl_json_number(g->found.count), "sum",
+                                            ctl_json_number(g->found.sum), "queue", g->is_queue));
     }
     return groups;
 }
@@ -247,7 +248,7 @@ void clients_decode(struct clients *c, json_t *groups)
 }
 
 int clients_check_return(struct clients *c, struct drain *d, const struct cluster_view *v,
-                 struct ctl_error *e)
+                         struct ctl_error *e)
 {
     c->worst = NULL;
     if (c->count && count_all(c, d, v, e)) {

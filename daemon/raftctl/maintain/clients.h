@@ -22,7 +22,7 @@ struct client_group {
 struct clients { /* all zeros: there are none */
     struct client_group *groups;
     uint32_t count, capacity;
-    json_t *index_by_name;                   /* maps a name to its index in `groups` */
+    json_t *index_by_name;            /* maps a name to its index in `groups` */
     mono_ms began;                    /* when the wait for their return began; 0: not yet */
     const struct client_group *worst; /* in the last poll; NULL if all are back */
 };
@@ -45,7 +45,7 @@ void clients_decode(struct clients *c, json_t *groups);
 /* Counts the clients again after the maintenance work, and sets `worst` to the group that is
  * furthest from being back. */
 int clients_check_return(struct clients *c, struct drain *d, const struct cluster_view *v,
-                 struct ctl_error *e);
+                         struct ctl_error *e);
 void clients_put_worst(const struct clients *c, struct buf *out);
 
 #endif

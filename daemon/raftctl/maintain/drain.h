@@ -28,10 +28,11 @@ struct drain_row { /* a lock that the member has held or waited for */
     struct departure departure;
     enum departure_state state;
     enum obstacle obstacle; /* the obstacle that `state` causes */
-    uint64_t recalled_fence; /* fencing token of the last holder that was asked to give the lock back */
-    bool is_shown;     /* before the member is drained, only the locks that cannot move are shown */
-    bool has_left;     /* the member has released the lock, and any SIGKILL has been reported */
-    bool is_reported;      /* the caller has printed `message`; a new message clears it */
+    uint64_t
+        recalled_fence; /* fencing token of the last holder that was asked to give the lock back */
+    bool is_shown;    /* before the member is drained, only the locks that cannot move are shown */
+    bool has_left;    /* the member has released the lock, and any SIGKILL has been reported */
+    bool is_reported; /* the caller has printed `message`; a new message clears it */
 };
 
 struct drain { /* set the first three fields, and zero the others */
@@ -40,16 +41,16 @@ struct drain { /* set the first three fields, and zero the others */
     enum planned_step step;
     uint32_t member;
     uint32_t leader; /* only `maintain` sets it; 0: none is known */
-    bool is_drained;     /* the member is drained. Until then, a poll only checks the locks */
+    bool is_drained; /* the member is drained. Until then, a poll only checks the locks */
     mono_ms noticed_at;
     bool has_reported_slow_check; /* a slow check has been reported */
-    bool is_checked;        /* a standing check applies to this host */
+    bool is_checked;              /* a standing check applies to this host */
 
     struct locks_view list;
     struct drain_row *rows;
     uint32_t count, capacity;
-    json_t *index_by_label;                 /* maps a label to its index in `rows` */
-    int status;                     /* the highest exit status among the rows that are shown */
+    json_t *index_by_label;             /* maps a label to its index in `rows` */
+    int status;                         /* the highest exit status among the rows that are shown */
     enum maintenance_locks locks_state; /* the worst state among those rows */
     uint32_t obstacles;
     /* holders with this or a higher fencing token came after the first poll */

@@ -428,7 +428,7 @@ uint64_t host_soft_reboots(uint64_t unknown)
 bool host_shuts_down(void)
 {
     return script_succeeds("test -e /run/systemd/shutdown/scheduled || " ASK_LOGIND
-               "PreparingForShutdown | grep -qx 'b true' || "
-               "systemctl is-system-running | grep -qx stopping",
-               NULL);
+                           "PreparingForShutdown | grep -qx 'b true' || "
+                           "systemctl is-system-running | grep -qx stopping",
+                           NULL);
 }

@@ -11,8 +11,8 @@
  * to the program, and are raised here after its end. The program survives if raftctl is killed,
  * because a package manager must not be stopped half way. */
 int host_run(char *const *argv);
-/* Runs the script of --check. Returns false and sets `why` if it fails or exceeds drain_timeout_ms().
- * A signal that interruption.h catches ends the script. */
+/* Runs the script of --check. Returns false and sets `why` if it fails or exceeds
+ * drain_timeout_ms(). A signal that interruption.h catches ends the script. */
 bool host_passes_script(struct drain *d, const char *script, struct buf *why);
 /* Runs all standing checks (maintain.d) of this host with `argument`. Returns false and sets `why`
  * if a check fails or times out. */

@@ -10,7 +10,8 @@
 enum { INTENT_MS = 24 * 3600 * 1000 };
 
 /* Sends a request about the key, and takes the lease from the answer if the key has our value. */
-static int request_key(struct replacement_intent *i, struct drain *d, struct admin_request req, struct ctl_error *e)
+static int request_key(struct replacement_intent *i, struct drain *d, struct admin_request req,
+                       struct ctl_error *e)
 {
     static const char key[] = "raftd-replacement";
     const bool writes = req.value != NULL;
@@ -29,8 +30,8 @@ static int request_key(struct replacement_intent *i, struct drain *d, struct adm
 
 /* Reads the key that records a replacement in progress. The value includes the store id of the old
  * member, because its member id may be reused. */
-int intent_read(struct replacement_intent *i, struct drain *d, const struct cluster_view *v, uint32_t newcomer,
-                struct ctl_error *e)
+int intent_read(struct replacement_intent *i, struct drain *d, const struct cluster_view *v,
+                uint32_t newcomer, struct ctl_error *e)
 {
     const struct member_view *member = cluster_view_find(v, d->member);
 
@@ -49,10 +50,10 @@ int intent_store(struct replacement_intent *i, struct drain *d, struct ctl_error
         return 0;
     }
     return request_key(i, d,
-               (struct admin_request){.command = "put-leased",
-                                      .value = blob_copy(i->text, strlen(i->text)),
-                                      .ttl_ms = INTENT_MS},
-               e);
+                       (struct admin_request){.command = "put-leased",
+                                              .value = blob_copy(i->text, strlen(i->text)),
+                                              .ttl_ms = INTENT_MS},
+                       e);
 }
 
 void intent_drop(struct replacement_intent *i, struct drain *d)

@@ -18,8 +18,8 @@ struct replacement_intent {
 
 /* Checks whether an earlier run has stored that `newcomer` is to replace the member of the drain.
  * If so, it sets `i->lease`. */
-int intent_read(struct replacement_intent *i, struct drain *d, const struct cluster_view *v, uint32_t newcomer,
-                struct ctl_error *e);
+int intent_read(struct replacement_intent *i, struct drain *d, const struct cluster_view *v,
+                uint32_t newcomer, struct ctl_error *e);
 /* Writes the replacement key, unless intent_read() has found it. */
 int intent_store(struct replacement_intent *i, struct drain *d, struct ctl_error *e);
 void intent_drop(struct replacement_intent *i, struct drain *d);

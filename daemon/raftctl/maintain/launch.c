@@ -90,7 +90,8 @@ bool launch_changes_variable(const struct launch *launch, const char *variable)
     return differs;
 }
 
-/* Sets `path` to the program's file. Returns true if the process runs an earlier file of that name. */
+/* Sets `path` to the program's file. Returns true if the process runs an earlier file of that
+ * name. */
 static bool read_program(pid_t pid, char path[PATH_MAX])
 {
     char link[64];
@@ -182,9 +183,9 @@ void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group
 
 /* ---- The environment of a unit ---- */
 
-/* Appends one word without its quotes and backslashes, up to an unquoted character of `ends`. Blanks
- * around the value of an assignment are dropped. As in systemd, a quote within an unquoted value is
- * an ordinary character. Returns the rest of the text. */
+/* Appends one word without its quotes and backslashes, up to an unquoted character of `ends`.
+ * Blanks around the value of an assignment are dropped. As in systemd, a quote within an unquoted
+ * value is an ordinary character. Returns the rest of the text. */
 static const char *unquote(const char *at, const char *ends, struct buf *out)
 {
     size_t size = 0; /* without trailing blanks */
@@ -248,7 +249,8 @@ static void assign_file(struct launch *launch, const json_t *file, uint64_t limi
     const char *pattern = answer_text(file, "pattern");
     json_t *variables = json_object();
     struct buf text = BUF_INIT;
-    const int code = host_capture_output((const char *[]){"sh", "-c", script, pattern, NULL}, limit_ms, &text);
+    const int code =
+        host_capture_output((const char *[]){"sh", "-c", script, pattern, NULL}, limit_ms, &text);
 
     assign_all(variables, buf_str(&text), "\n");
     const bool is_text = is_utf8(variables);
@@ -270,7 +272,8 @@ static void find_environment(const json_t *unit, struct launch *launch, uint64_t
     struct buf text = BUF_INIT;
 
     launch->environment = json_pack("{s:s}", "PATH", SYSTEMD_PATH);
-    if (host_capture_output((const char *[]){"systemctl", "show-environment", NULL}, limit_ms, &text) == 0) {
+    if (host_capture_output((const char *[]){"systemctl", "show-environment", NULL}, limit_ms,
+                            &text) == 0) {
         assign_all(launch->environment, buf_str(&text), "\n");
     }
     assign_all(launch->environment, answer_or_dash(unit, "Environment"), " ");
@@ -422,8 +425,8 @@ bool launches_add_units(struct launches *l, uint64_t limit_ms)
         "EnvironmentFiles,WorkingDirectory,User,Group,SupplementaryGroups,AmbientCapabilities,"
         "RootDirectory,RootImage";
     struct buf text = BUF_INIT;
-    const int code = host_capture_output((const char *[]){"systemctl", "show", properties, "*.service", NULL},
-                              limit_ms, &text);
+    const int code = host_capture_output(
+        (const char *[]){"systemctl", "show", properties, "*.service", NULL}, limit_ms, &text);
     json_t *unit = json_pack("{s:[]}", "files");
 
     buf_put_str(&text, "\n\n"); /* an empty line ends each unit */

@@ -13,7 +13,7 @@ struct launch { /* how a program is started; owns all it points to. Its strings 
     char *unit; /* NULL: systemd does not manage the process */
     char *program;       /* a path, or a name in the PATH of `environment` */
     char *directory;     /* the working directory */
-    json_t *arguments;       /* an array, from argv[0] on */
+    json_t *arguments;   /* an array, from argv[0] on */
     json_t *environment; /* an object */
     struct buf mistake;  /* why systemd would not get as far as the program; empty: it would */
     uid_t user;
@@ -29,7 +29,8 @@ struct launches { /* all zeros: an empty list */
 };
 
 /* Adds each active service whose program is raftd or raftctl, unless its start cannot be imitated.
- * Returns false if systemd has not answered within the limit. A host without systemd has no units. */
+ * Returns false if systemd has not answered within the limit. A host without systemd has no
+ * units. */
 bool launches_add_units(struct launches *l, uint64_t limit_ms);
 /* Adds a process as it was started, unless it is in the list already. */
 void launches_add_process(struct launches *l, pid_t pid, uid_t user, gid_t group);

@@ -15,7 +15,7 @@
 #include "client/output.h"
 #include "raftctl/cluster/changes.h"
 #include "raftctl/maintain/host.h"
-#include "raftctl/maintain/maintain_look.h"
+#include "raftctl/maintain/observation.h"
 #include "raftctl/maintain/record.h"
 #include "raftctl/maintain/usage.h"
 #include "supervisor/rules/supervisor.h"
@@ -39,8 +39,8 @@ struct maintain_state {
     mono_ms checked_at; /* for `is_check_old` */
     uint32_t back_off_ms;
     struct buf reason, last_gist; /* of this wait; of the last printed one, without times */
-    int status;              /* exit status of the last program */
-    struct ctl_error *e;     /* code 0: no permanent error so far */
+    int status;                   /* exit status of the last program */
+    struct ctl_error *e;          /* code 0: no permanent error so far */
 };
 
 static void pause_for(const struct maintain_state *r, uint64_t ms)
@@ -150,8 +150,8 @@ static int count_clients(struct maintain_state *r, struct ctl_error *e)
     if (!r->m.is_untouched && json_object_get(r->record, "clients")) {
         return 0;
     }
-    if (clients_count(&r->observed.clients, &r->observed.drain, &r->observed.view.cluster, &r->observed.duties,
-                      e)) {
+    if (clients_count(&r->observed.clients, &r->observed.drain, &r->observed.view.cluster,
+                      &r->observed.duties, e)) {
         return e->code;
     }
     (void)json_object_set_new(r->record, "clients", clients_encode(&r->observed.clients));
@@ -205,7 +205,8 @@ static bool reclaim(struct maintain_state *r)
 /* Returns the time in ms that programs get to stop, which --wait-timeout must not shorten. */
 static uint32_t grace_of(const struct maintain_state *r)
 {
-    return command_grace_ms(r->inv) + command_timeout(r->ctl, r->inv) - drain_timeout_ms(&r->observed.drain);
+    return command_grace_ms(r->inv) + command_timeout(r->ctl, r->inv) -
+           drain_timeout_ms(&r->observed.drain);
 }
 
 /* Asks raftd to hand over the leadership. If that fails, raftd tries again when it stops. */
@@ -239,7 +240,8 @@ static bool take_lead(struct maintain_state *r)
     ctl_note(r->ctl, "the application does not last on the leader, so this member "
                      "takes the leadership");
     for (int i = 0; i < TRANSFER_TRIES; i++) {
-        if (observation_await_leader(&r->observed, &e) == 0 && drain_send_command(&r->observed.drain, req, &e) == 0) {
+        if (observation_await_leader(&r->observed, &e) == 0 &&
+            drain_send_command(&r->observed.drain, req, &e) == 0) {
             return true;
         }
     }
@@ -354,8 +356,8 @@ static const char *recovery_advice(const struct maintain_state *r)
                "-u raftd says why it does not run. Then raftctl undrain ends the maintenance";
     }
     return r->m.is_manual ? "No other member can go until you run raftctl undrain here"
-                           : "No other member can go until you repeat this command, or run raftctl "
-                             "undrain here";
+                          : "No other member can go until you repeat this command, or run raftctl "
+                            "undrain here";
 }
 
 static int refuse(struct maintain_state *r)
@@ -399,7 +401,8 @@ static int abandon(struct maintain_state *r)
 
     if (r->m.phase == MAINTENANCE_RETURNING && !r->e->code && r->facts.permit == MAINTENANCE_OWN) {
         (void)ctl_fail(r->e, -RD_ETIMEOUT, "interrupted before this member was back, so it %s. %s",
-                       r->facts.is_drained ? "stays drained" : "keeps the permit", recovery_advice(r));
+                       r->facts.is_drained ? "stays drained" : "keeps the permit",
+                       recovery_advice(r));
         return fail(r, SUPERVISOR_FAILED);
     }
     return ctl_fail(r->e, cause->code ? cause->code : -RD_ETIMEOUT,
@@ -425,7 +428,8 @@ static int fail_command(struct maintain_state *r)
 {
     store_or_warn(r);
     r->facts.is_down =
-        !r->facts.shuts_down && drain_status(&r->observed.drain, &r->observed.view.cluster, &r->observed.error);
+        !r->facts.shuts_down &&
+        drain_status(&r->observed.drain, &r->observed.view.cluster, &r->observed.error);
     (void)ctl_fail(r->e, -RD_ECONFLICT,
                    "%s has failed with status %d, so this member stays drained. %s",
                    r->m.has_command && !r->m.has_run ? "the command" : "systemctl reboot",
@@ -529,8 +533,8 @@ static bool check_clients(struct maintain_state *r)
     if (!clients->began) {
         clients_decode(clients, json_object_get(r->record, "clients"));
     }
-    r->facts.is_current =
-        clients_check_return(clients, &r->observed.drain, &r->observed.view.cluster, &r->observed.error) == 0;
+    r->facts.is_current = clients_check_return(clients, &r->observed.drain,
+                                               &r->observed.view.cluster, &r->observed.error) == 0;
     r->facts.lacks_clients = clients->worst && clients->worst->status > ABSENCE_OVERDUE;
     const bool has_clients = r->facts.is_current && !r->facts.lacks_clients;
     if (has_clients && clients->worst && !r->has_warned) {
@@ -763,15 +767,15 @@ static int lock_and_begin(struct maintain_state *r)
 int maintain_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
 {
     struct maintain_state r = {.ctl = ctl,
-                    .inv = inv,
-                    .m = {.force = inv->set[OPT_FORCE],
-                          .has_command = inv->rest[0] != NULL,
-                          .reboots = inv->set[OPT_REBOOT]},
-                    .observed.drain = {.ctl = ctl, .inv = inv, .step = PLANNED_MAINTAIN},
-                    .late_at = inv->set[OPT_WAIT_TIMEOUT]
-                                   ? ctl_deadline(inv->number[OPT_WAIT_TIMEOUT])
-                                   : UINT64_MAX,
-                    .e = e};
+                               .inv = inv,
+                               .m = {.force = inv->set[OPT_FORCE],
+                                     .has_command = inv->rest[0] != NULL,
+                                     .reboots = inv->set[OPT_REBOOT]},
+                               .observed.drain = {.ctl = ctl, .inv = inv, .step = PLANNED_MAINTAIN},
+                               .late_at = inv->set[OPT_WAIT_TIMEOUT]
+                                              ? ctl_deadline(inv->number[OPT_WAIT_TIMEOUT])
+                                              : UINT64_MAX,
+                               .e = e};
 
     *e = (struct ctl_error){0};
     int code = usage_check(inv, e);

@@ -7,7 +7,7 @@
 #include "client/terminal.h"
 #include "client/wait.h"
 #include "raftctl/cluster/commands.h"
-#include "raftctl/cluster/member_word.h"
+#include "raftctl/cluster/member_resolve.h"
 #include "raftctl/maintain/commands.h"
 
 static struct duty_facts facts_of(const struct cluster_view *v, uint32_t member)

@@ -3,9 +3,10 @@
 #ifndef RAFTD_RAFTCTL_MAINTAIN_OUTAGE_H
 #define RAFTD_RAFTCTL_MAINTAIN_OUTAGE_H
 
-#include "raftctl/maintain/maintain_look.h"
+#include "raftctl/maintain/observation.h"
 
-/* Returns true if no leader has reported its applications to the node, as just after an election. */
+/* Returns true if no leader has reported its applications to the node, as just after an
+ * election. */
 bool outage_is_unknown(const struct cluster_view *v);
 /* These two return true if an application, or the service of a lock, would have nowhere to run
  * without the member of `l->drain`. They use the last poll. */

@@ -7,7 +7,7 @@
 #include "client/answer.h"
 #include "client/call.h"
 #include "client/output.h"
-#include "raftctl/cluster/member_word.h"
+#include "raftctl/cluster/member_resolve.h"
 #include "raftctl/maintain/record.h"
 
 static json_t *ask_about_key(struct ctl *ctl, const char *command, struct admin_request req,
@@ -47,7 +47,7 @@ int permit_read(struct ctl *ctl, struct admin_request how, struct permit_view *v
     permit_view_done(v);
     const int code = read_key(ctl, how, v, e);
     cluster_view_set(&v->cluster,
-                      command_query(ctl, "status", (struct admin_request){0}, code ? &later : e));
+                     command_query(ctl, "status", (struct admin_request){0}, code ? &later : e));
     if (code || !v->cluster.status) {
         return e->code;
     }

@@ -13,7 +13,7 @@
 struct permit_view {             /* zeros: nothing has been read */
     struct cluster_view cluster; /* read after the permit, also after an error */
     struct permit permit;
-    uint64_t revision;             /* of the key; 0: it is absent */
+    uint64_t revision;                 /* of the key; 0: it is absent */
     enum maintenance_permit ownership; /* a permit that names no current member is free */
 };
 

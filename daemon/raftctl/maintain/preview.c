@@ -153,7 +153,8 @@ int preview_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error 
     int code = l.drain.step < PLANNED_REMOVE ? find_local_obstacles(&l, &set, e)
                                              : take_out_preview(&l, &set, warnings, e);
 
-    set |= obstacle_if(!obstacle_is_in(set, OBSTACLE_OUTAGE), observe_successors(&l, l.drain.member));
+    set |=
+        obstacle_if(!obstacle_is_in(set, OBSTACLE_OUTAGE), observe_successors(&l, l.drain.member));
     add_ended_holders(&l.drain, warnings);
     code = code ? code : print(&l, set, warnings, e);
     json_decref(warnings);

@@ -11,7 +11,7 @@
 #include "base/fd.h"
 #include "client/answer.h"
 #include "client/output.h"
-#include "raftctl/data/place.h"
+#include "raftctl/data/safe_file.h"
 
 #define BOOT_ID "/proc/sys/kernel/random/boot_id"
 
@@ -124,7 +124,8 @@ static const char *boot_id(void)
 int record_write(json_t *record, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
-    const struct place_content content = {.bytes = &text, .permissions = {geteuid(), getegid(), 0600}};
+    const struct place_content content = {.bytes = &text,
+                                          .permissions = {geteuid(), getegid(), 0600}};
 
     if (json_object_set_new(record, "boot_id", json_string(boot_id()))) {
         return ctl_fail(e, -ENOENT, "cannot read " BOOT_ID ": mount /proc");
@@ -188,7 +189,8 @@ static uint64_t start_of(pid_t pid)
 int record_store_process(pid_t pid, const char *program, struct ctl_error *e)
 {
     struct buf text = BUF_INIT;
-    const struct place_content content = {.bytes = &text, .permissions = {geteuid(), getegid(), 0644}};
+    const struct place_content content = {.bytes = &text,
+                                          .permissions = {geteuid(), getegid(), 0644}};
 
     ctl_put_new_json(json_pack("{s:s?,s:i,s:I,s:o?}", "boot_id", boot_id(), "pid", pid, "start",
                                (json_int_t)start_of(pid), "program", json_string(program)),

@@ -40,8 +40,8 @@ static void become_unit(void)
 
 /* Runs the launch's command line, with the options in `added` inserted after the argument at index
  * `place`. */
-static struct runner run_with_options(const struct drain *d, const struct launch *launch, size_t place,
-                         const char *const added[2], struct buf *output)
+static struct runner run_with_options(const struct drain *d, const struct launch *launch,
+                                      size_t place, const char *const added[2], struct buf *output)
 {
     const size_t count = json_array_size(launch->arguments);
     const char **argv = mem_zalloc((count + 3) * sizeof *argv), **next = argv;
@@ -79,10 +79,11 @@ static enum start_result result_of_run(const struct runner *r, struct buf *messa
 }
 
 static enum start_result ask_raftd(const struct drain *d, const struct launch *launch,
-                                    struct buf *message)
+                                   struct buf *message)
 {
     struct buf output = BUF_INIT;
-    const struct runner r = run_with_options(d, launch, 0, (const char *[]){"--check-config", NULL}, &output);
+    const struct runner r =
+        run_with_options(d, launch, 0, (const char *[]){"--check-config", NULL}, &output);
 
     for (const char *line = buf_str(&output); r.end.status > 0 && *line;) {
         const size_t size = strcspn(line, "\n");
@@ -125,7 +126,7 @@ static bool lacks_dry_exec(const struct drain *d, const struct launch *launch)
 }
 
 static enum start_result ask_raftctl(const struct drain *d, const struct launch *launch,
-                                      struct buf *message)
+                                     struct buf *message)
 {
     bool is_exec = false;
     const size_t place = place_of_command(launch, &is_exec);
@@ -134,7 +135,8 @@ static enum start_result ask_raftctl(const struct drain *d, const struct launch 
     if (!place || (is_exec && lacks_dry_exec(d, launch))) {
         return START_ACCEPTED;
     }
-    const struct runner r = run_with_options(d, launch, place, (const char *[]){"--dry-run", "--json"}, &output);
+    const struct runner r =
+        run_with_options(d, launch, place, (const char *[]){"--dry-run", "--json"}, &output);
     const char *text = buf_str(&output), *object = *text == '{' ? text : strstr(text, "\n{");
     json_t *answer = object ? json_loads(object, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
     const json_t *error = json_object_get(answer, "error");
@@ -149,8 +151,8 @@ static enum start_result ask_raftctl(const struct drain *d, const struct launch 
 
 /* ---- All programs ---- */
 
-static enum start_result check_launch(const struct drain *d, const struct launch *launch, bool is_raftd,
-                              struct buf *why)
+static enum start_result check_launch(const struct drain *d, const struct launch *launch,
+                                      bool is_raftd, struct buf *why)
 {
     const char *name = launch->unit ? launch->unit : "raftd";
     struct buf message = BUF_INIT;

@@ -4,7 +4,7 @@
 #define RAFTD_RAFTCTL_MAINTAIN_TAKE_OUT_H
 
 #include "raftctl/maintain/intent.h"
-#include "raftctl/maintain/maintain_look.h"
+#include "raftctl/maintain/observation.h"
 #include "raftctl/maintain/rules/removal.h"
 
 struct take_out { /* set `read_status`, and zero the others */
@@ -18,7 +18,7 @@ struct take_out { /* set `read_status`, and zero the others */
     uint64_t drain_lease;     /* the lease with which the member was drained; 0: none */
     uint64_t drained_at;      /* the revision at which that drain has begun; 0: not known */
     struct ctl_error error;   /* of the last action */
-    int list_error;             /* the error for which the locks could not be moved; 0: none */
+    int list_error;           /* the error for which the locks could not be moved; 0: none */
     json_t *answer;           /* the leader's answer */
     json_t *warnings, *locks; /* these two are added to the answer */
 };
@@ -37,7 +37,7 @@ int take_out_poll_locks(struct take_out *t);
 /* Sets the facts about services that would have nowhere to run, as of the last poll. */
 void take_out_find_outage(struct take_out *t);
 
-/* ---- take_out_words.c ---- */
+/* ---- take_out_messages.c ---- */
 
 /* Prints the given notices. `notices` has a bit for each enum removal_notice. */
 void take_out_report(struct take_out *t, uint32_t notices);
@@ -58,6 +58,7 @@ int take_out_explain(struct take_out *t, enum removal_act end);
 
 /* Makes a dry run of a removal: finds its set of obstacles, appends its other warnings to the
  * array, and changes nothing. Returns 0, or a negative code and the error. */
-int take_out_preview(struct observation *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e);
+int take_out_preview(struct observation *l, uint32_t *obstacles, json_t *warnings,
+                     struct ctl_error *e);
 
 #endif

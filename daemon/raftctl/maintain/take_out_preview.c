@@ -144,7 +144,8 @@ static int preview(struct take_out *t, uint32_t *obstacles, struct ctl_error *e)
 
 /* Makes a dry run of a removal. The command line is checked first, so that a mistake in it is
  * reported even if the cluster cannot serve reads. */
-int take_out_preview(struct observation *l, uint32_t *obstacles, json_t *warnings, struct ctl_error *e)
+int take_out_preview(struct observation *l, uint32_t *obstacles, json_t *warnings,
+                     struct ctl_error *e)
 {
     struct take_out t = {.read_status = l};
     int code = take_out_open(&t, e);

@@ -88,4 +88,4 @@ const char new_ca_details[] =
     "the members that have none, until the last step.";
 
 const char new_ca_examples[] = "  raftctl new-authority\n"
-                                      "  raftctl new-authority --name prod\n";
+                               "  raftctl new-authority --name prod\n";

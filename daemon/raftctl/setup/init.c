@@ -15,8 +15,8 @@
 #include "raftctl/cluster/changes.h"
 #include "raftctl/cluster/endpoint.h"
 #include "raftctl/data/callers.h"
-#include "raftctl/data/place.h"
-#include "raftctl/setup/authority.h"
+#include "raftctl/data/safe_file.h"
+#include "raftctl/setup/ca.h"
 #include "raftctl/setup/certificate.h"
 #include "raftctl/setup/invitation.h"
 #include "raftctl/setup/next_step.h"
@@ -73,10 +73,10 @@ static void choose_node(struct init *i)
     rd_assert(endpoint_parse(i->inv->text[OPT_ADVERTISE], configured_port(s), &i->own) == 0);
     endpoint_text(&i->own, i->address);
     i->node = (struct setup_node){.cluster = i->inv->text[OPT_NAME],
-                                 .id = s->id,
-                                 .address = i->address,
-                                 .source = "the command has",
-                                 .replaces = s->is_unfinished && s->has_tls};
+                                  .id = s->id,
+                                  .address = i->address,
+                                  .source = "the command has",
+                                  .replaces = s->is_unfinished && s->has_tls};
     if (i->node.id == 0) {
         i->node.id = invitation_random_id();
     }
@@ -147,27 +147,26 @@ static int open_ca(struct init *i, struct ca **out, struct ctl_error *e)
     if (access(i->ca_key_path, F_OK) == 0) {
         i->keeps_ca = s->is_unfinished && ca_open(&files, out, e) == 0;
         return i->keeps_ca ? 0
-                                  : ctl_fail(e, -RD_ENOT_EMPTY,
-                                             "%s exists, and init does not overwrite the key of a "
-                                             "CA. Move it away, or name a new file with "
-                                             "--ca-key",
-                                             i->ca_key_path);
+                           : ctl_fail(e, -RD_ENOT_EMPTY,
+                                      "%s exists, and init does not overwrite the key of a "
+                                      "CA. Move it away, or name a new file with "
+                                      "--ca-key",
+                                      i->ca_key_path);
     }
     int code = place_check_writable(i->ca_key_path, e);
     ca_warn_of_clock("init");
     code = code ? code : ca_create(i->node.cluster, &i->ca, &i->ca_key, e);
-    return code ? code
-                : ca_from_pem(&i->ca, s->files[HOST_CA], &i->ca_key, i->ca_key_path, out, e);
+    return code ? code : ca_from_pem(&i->ca, s->files[HOST_CA], &i->ca_key, i->ca_key_path, out, e);
 }
 
 static int issue_certificate(struct init *i, struct ctl_error *e)
 {
     const struct ca_request request = {.cluster = i->node.cluster,
-                                              .id = i->node.id,
-                                              .name = i->host->plan.config.node_name,
-                                              .address = i->address,
-                                              .hosts = i->inv->text[OPT_HOST],
-                                              .days = (uint32_t)i->inv->number[OPT_DAYS]};
+                                       .id = i->node.id,
+                                       .name = i->host->plan.config.node_name,
+                                       .address = i->address,
+                                       .hosts = i->inv->text[OPT_HOST],
+                                       .days = (uint32_t)i->inv->number[OPT_DAYS]};
     struct ca *ca = NULL;
     int code = open_ca(i, &ca, e);
 
@@ -195,7 +194,8 @@ static int write_all(struct init *i, struct ctl_error *e)
     code = code ? code : host_files_write(s, HOST_CERT, &i->cert, e);
     code = code ? code : host_files_write_settings(s, e);
     code =
-        code ? code : node_data_create_cluster(s->data_dir, i->node.id, i->host->plan.config.advertise, e);
+        code ? code
+             : node_data_create_cluster(s->data_dir, i->node.id, i->host->plan.config.advertise, e);
     return code ? code : host_files_end(s, e);
 }
 
@@ -210,7 +210,8 @@ static int check_address(const struct init *i, struct ctl_error *e)
     const struct host_files *s = i->host;
     const struct setting old = plan_get(&s->plan, "node", "advertise", TYPED_WORD);
 
-    if (!host_files_is_member(s) || !is_same_founder(i) || units_same_address(old.value, i->address)) {
+    if (!host_files_is_member(s) || !is_same_founder(i) ||
+        units_same_address(old.value, i->address)) {
         return 0;
     }
     return ctl_fail(e, -RD_EALREADY_MEMBER,
@@ -254,7 +255,8 @@ static int check_callers(struct ctl *ctl, const struct init *i, bool has_stopped
     const struct config *c = &i->host->plan.config;
     const int code = i->inv->set[OPT_FORCE] ? 0 : callers_listen(ctl, &c->listen, c->advertise, e);
 
-    return code && has_stopped_raftd ? ctl_fail(e, code, "%s" HOST_RAFTD_STOPPED, e->message) : code;
+    return code && has_stopped_raftd ? ctl_fail(e, code, "%s" HOST_RAFTD_STOPPED, e->message)
+                                     : code;
 }
 
 /* Warns if the node has a name that `invite` would reject. That is no error, because it may be the

@@ -67,7 +67,8 @@ static int on_check(void *arg, const struct peer_hello *hello, struct peer_refus
     return -RD_EINVALID;
 }
 
-static void on_failed(void *arg, raft_id peer, int code, const char *why, struct peer_dial_failure signs)
+static void on_failed(void *arg, raft_id peer, int code, const char *why,
+                      struct peer_dial_failure signs)
 {
     struct member_reply *reply = reply_of(arg, peer);
 
@@ -188,7 +189,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 }
 
 static void await_replies(const struct ctl *ctl, struct event_base *base, struct net *net,
-                  const struct inquiry *q)
+                          const struct inquiry *q)
 {
     struct event *tick = event_new(base, -1, EV_PERSIST, on_tick, NULL);
     bool has_reported = false;
@@ -244,7 +245,8 @@ static void fill_hello(const struct invitation *in, struct peer_hello *hello)
     memcpy(hello->address, in->address, sizeof hello->address);
 }
 
-int inquiry_check_invitation(const struct ctl *ctl, const struct invitation *in, struct ctl_error *e)
+int inquiry_check_invitation(const struct ctl *ctl, const struct invitation *in,
+                             struct ctl_error *e)
 {
     const struct pem_node node = {&in->cert, &in->key, &in->ca, in->cluster, in->id};
     struct tls_context *tls = pem_context(&node, e);

@@ -15,6 +15,7 @@
  * -RD_EINVALID: its certificate or key cannot be used
  * -RD_EREMOVED: it was withdrawn
  * -RD_EUNREACHABLE: no member answered; the message has the reason for each */
-int inquiry_check_invitation(const struct ctl *ctl, const struct invitation *in, struct ctl_error *e);
+int inquiry_check_invitation(const struct ctl *ctl, const struct invitation *in,
+                             struct ctl_error *e);
 
 #endif

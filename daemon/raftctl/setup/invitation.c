@@ -367,7 +367,8 @@ bool invitation_is_partial(const char *text, size_t size)
     return found == CUT;
 }
 
-static int refuse(enum invitation_scan_status found, const struct invitation_scanner *s, struct ctl_error *e)
+static int refuse(enum invitation_scan_status found, const struct invitation_scanner *s,
+                  struct ctl_error *e)
 {
     static const char *const messages[] = {
         [EMPTY] =
@@ -482,8 +483,8 @@ static bool take_fields(struct cursor *c, struct invitation *in)
     return !c->bad && c->left < 3;
 }
 
-static int take_bytes(const struct invitation_scanner *s, const struct buf *bytes, struct invitation *out,
-                      struct ctl_error *e)
+static int take_bytes(const struct invitation_scanner *s, const struct buf *bytes,
+                      struct invitation *out, struct ctl_error *e)
 {
     const size_t size = bytes->size - sizeof(uint32_t);
     struct cursor sum = cursor_over(bytes->data + size, sizeof(uint32_t));

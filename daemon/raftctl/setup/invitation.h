@@ -44,7 +44,8 @@ struct invitation {
 /* Returns true if this name of a node or a cluster can be written into raftd.conf without quotes,
  * and be read back unchanged. */
 bool invitation_is_plain_name(const char *name);
-/* Fails with a usage error if the cluster name of --name does not pass invitation_is_plain_name(). */
+/* Fails with a usage error if the cluster name of --name does not pass
+ * invitation_is_plain_name(). */
 int invitation_check_cluster(const char *name, struct ctl_error *e);
 
 /* Returns a random node id of six digits. It is random so that the id of a withdrawn invitation is

@@ -8,10 +8,10 @@
 #include "base/typed.h"
 #include "client/output.h"
 #include "raftctl/cluster/endpoint.h"
-#include "raftctl/data/place.h"
+#include "raftctl/data/safe_file.h"
 #include "raftctl/setup/certificate.h"
 #include "raftctl/setup/inquiry.h"
-#include "raftctl/setup/line_input.h"
+#include "raftctl/setup/invitation_input.h"
 #include "raftctl/setup/next_step.h"
 #include "raftctl/setup/pem.h"
 #include "raftctl/setup/renewal.h"
@@ -177,7 +177,7 @@ static int check_files(const struct join *j, struct ctl_error *e)
     const struct host_files *s = j->host;
     const enum host_file found = host_files_has(s, HOST_CERT)  ? HOST_CERT
                                  : host_files_has(s, HOST_KEY) ? HOST_KEY
-                                                         : HOST_CA;
+                                                               : HOST_CA;
 
     if (s->is_unfinished || j->node.replaces || (found == HOST_CA && !has_other_ca(j))) {
         return 0;
@@ -373,7 +373,8 @@ static int confirm_invitation(struct join *j, struct ctl_error *e)
     const int code = ask_cluster(j, false, e);
 
     if (code == -RD_EALREADY_MEMBER && s->data.is_running &&
-        node_data_inspect(j->ctl, s->data_dir, &s->data, &ignored) == 0 && host_files_is_member(s)) {
+        node_data_inspect(j->ctl, s->data_dir, &s->data, &ignored) == 0 &&
+        host_files_is_member(s)) {
         return 0;
     }
     return code;

@@ -3,7 +3,7 @@
 #ifndef RAFTD_RAFTCTL_SETUP_NEXT_STEP_H
 #define RAFTD_RAFTCTL_SETUP_NEXT_STEP_H
 
-#include "raftctl/setup/site.h"
+#include "raftctl/setup/host_files.h"
 
 void next_step_put_start(const struct host_files *s, struct buf *out);
 

@@ -9,7 +9,7 @@
 #include "base/shell.h"
 #include "core/state/txn.h"
 #include "raftctl/data/child.h"
-#include "raftctl/data/look.h"
+#include "raftctl/data/dir_summary.h"
 #include "raftctl/data/standstill.h"
 
 /* As after `bootstrap`: entry 1 is the membership, and entry 2 raises the state to level 2. */
@@ -62,8 +62,8 @@ static int inspect_job(const void *data_dir, void *answer)
     return code;
 }
 
-static int run_in_child(const char *data_dir, child_job *job, const void *arg, struct node_data *answer,
-               struct ctl_error *e)
+static int run_in_child(const char *data_dir, child_job *job, const void *arg,
+                        struct node_data *answer, struct ctl_error *e)
 {
     struct buf reason = BUF_INIT;
     int code = child_run(data_dir, job, arg, answer, answer ? sizeof *answer : 0, &reason);
@@ -92,7 +92,7 @@ static void ask_raftd(const struct ctl *ctl, struct node_data *out)
 }
 
 int node_data_inspect(const struct ctl *ctl, const char *data_dir, struct node_data *out,
-                   struct ctl_error *e)
+                      struct ctl_error *e)
 {
     int code = run_in_child(data_dir, inspect_job, data_dir, out, e);
 
@@ -124,7 +124,8 @@ static int discard_job(const void *arg, void *answer)
 
 int node_data_discard(const char *data_dir, const struct node_data *seen, struct ctl_error *e)
 {
-    int code = run_in_child(data_dir, discard_job, &(struct discarding){data_dir, seen->kind}, NULL, e);
+    int code =
+        run_in_child(data_dir, discard_job, &(struct discarding){data_dir, seen->kind}, NULL, e);
 
     if (code == -RD_ENOT_READY) {
         return ctl_fail(e, code,
@@ -153,7 +154,8 @@ static struct state *first_state(void)
     return state;
 }
 
-int node_data_create_cluster(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e)
+int node_data_create_cluster(const char *data_dir, uint32_t id, const char *address,
+                             struct ctl_error *e)
 {
     struct new_store f = {
         .data_dir = data_dir,

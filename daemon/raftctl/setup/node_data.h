@@ -29,13 +29,14 @@ struct node_data {
 /* Determines what the data directory contains, without changing it. If a raftd uses the directory,
  * that raftd is asked through ctl's socket. */
 int node_data_inspect(const struct ctl *ctl, const char *data_dir, struct node_data *out,
-                   struct ctl_error *e);
+                      struct ctl_error *e);
 
 /* Empties the data directory. Fails if its kind of contents has changed since `seen` was
  * determined. */
 int node_data_discard(const char *data_dir, const struct node_data *seen, struct ctl_error *e);
 
 /* Creates the store of a new cluster with this node as its only voter, in an empty directory. */
-int node_data_create_cluster(const char *data_dir, uint32_t id, const char *address, struct ctl_error *e);
+int node_data_create_cluster(const char *data_dir, uint32_t id, const char *address,
+                             struct ctl_error *e);
 
 #endif

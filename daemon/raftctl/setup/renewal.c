@@ -15,10 +15,10 @@
 #include "client/call.h"
 #include "client/node_config.h"
 #include "client/output.h"
-#include "raftctl/data/place.h"
+#include "raftctl/data/safe_file.h"
 #include "raftctl/setup/certificate.h"
+#include "raftctl/setup/host_files.h"
 #include "raftctl/setup/secret.h"
-#include "raftctl/setup/site.h"
 #include "raftctl/setup/trust.h"
 
 struct cert_renewal {
@@ -151,10 +151,12 @@ static int write_files(const struct cert_renewal *r, struct ctl_error *e)
     const struct data_owner owner = owner_of(c->data_dir);
     const bool is_one_file = place_is_same(c->tls_cert, c->tls_key);
     const struct buf *second = is_one_file ? &r->in->cert : &r->key;
-    const struct place_content cert = {
-        .bytes = &r->in->cert, .permissions = {geteuid(), getegid(), 0644}, .keeps_permissions = true};
-    const struct place_content key = {
-        .bytes = &r->in->key, .permissions = host_files_key_permissions(&owner), .keeps_permissions = true};
+    const struct place_content cert = {.bytes = &r->in->cert,
+                                       .permissions = {geteuid(), getegid(), 0644},
+                                       .keeps_permissions = true};
+    const struct place_content key = {.bytes = &r->in->key,
+                                      .permissions = host_files_key_permissions(&owner),
+                                      .keeps_permissions = true};
     struct place_content both = key;
     struct buf bytes = BUF_INIT;
 
@@ -213,7 +215,8 @@ static int renew(const struct cert_renewal *r, struct ctl_error *e)
     return code ? code : write_files(r, e);
 }
 
-static int write_ca_file(const struct cert_renewal *r, const struct buf *before, struct ctl_error *e)
+static int write_ca_file(const struct cert_renewal *r, const struct buf *before,
+                         struct ctl_error *e)
 {
     struct buf all = BUF_INIT;
     const struct place_content content = {
@@ -337,8 +340,8 @@ static bool is_changed(const struct cert_renewal *r)
 {
     const struct config *c = &r->config;
 
-    return !host_files_has_bytes(c->tls_cert, &r->cert) || !host_files_has_bytes(c->tls_key, &r->key) ||
-           !host_files_has_bytes(c->tls_ca, &r->ca) ||
+    return !host_files_has_bytes(c->tls_cert, &r->cert) ||
+           !host_files_has_bytes(c->tls_key, &r->key) || !host_files_has_bytes(c->tls_ca, &r->ca) ||
            (c->tls_optional && r->in->kind == INVITATION_TRUST_ONLY);
 }
 
@@ -429,8 +432,8 @@ static int run(struct ctl *ctl, const struct invocation *inv, const struct invit
     return code;
 }
 
-int renewal_apply_and_print(struct ctl *ctl, const struct invocation *inv, const struct invitation *in,
-                 struct ctl_error *e)
+int renewal_apply_and_print(struct ctl *ctl, const struct invocation *inv,
+                            const struct invitation *in, struct ctl_error *e)
 {
     return run(ctl, inv, in, true, e);
 }

@@ -7,7 +7,7 @@
 /* Sends `command` for the replacement key of the host `name`. Returns -RD_ENOT_FOUND if there is no
  * such key. */
 static int request_key(struct ctl *ctl, const char *command, const char *name, const char *value,
-               struct ctl_error *e)
+                       struct ctl_error *e)
 {
     struct buf key = BUF_INIT;
 

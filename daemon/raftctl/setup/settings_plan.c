@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "base/typed.h"
 #include "client/node_config.h"
-#include "raftctl/data/place.h"
+#include "raftctl/data/safe_file.h"
 #include "raftctl/setup/conf_text.h"
 #include "raftctl/setup/secret.h"
 
@@ -108,7 +108,8 @@ void plan_persist_variable(struct settings_plan *p, const char *section, const c
     buf_done(&planned);
 }
 
-void plan_set_default(struct settings_plan *p, const char *section, const char *key, const char *value)
+void plan_set_default(struct settings_plan *p, const char *section, const char *key,
+                      const char *value)
 {
     if (plan_get(p, section, key, TYPED_TEXT).is_given) {
         plan_persist_variable(p, section, key);

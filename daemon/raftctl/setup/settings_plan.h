@@ -48,7 +48,8 @@ void plan_assume(struct settings_plan *p, const char *section, const char *key, 
 void plan_persist_variable(struct settings_plan *p, const char *section, const char *key);
 /* Plans a default: calls plan_set() if the operator has not set the key, and otherwise
  * plan_persist_variable(). */
-void plan_set_default(struct settings_plan *p, const char *section, const char *key, const char *value);
+void plan_set_default(struct settings_plan *p, const char *section, const char *key,
+                      const char *value);
 
 /* Records that a setting contradicts the command. `why` continues the sentence of the message. */
 void plan_conflict(struct settings_plan *p, const char *name, const struct setting *s,

@@ -39,12 +39,14 @@ static int take_history(struct feed *f, const struct admin_reply *reply)
 {
     json_decref(f->lock_history);
     f->lock_history = reply->code ? NULL : client_json(reply);
-    f->lock_refusal.code = reply->code ? command_fail_refused(f->command, reply, &f->lock_refusal) : 0;
+    f->lock_refusal.code =
+        reply->code ? command_fail_refused(f->command, reply, &f->lock_refusal) : 0;
     f->waits = false;
     return 1;
 }
 
-static int take_overview(struct feed *f, const struct admin_reply *reply, uint64_t now, struct ctl_error *e)
+static int take_overview(struct feed *f, const struct admin_reply *reply, uint64_t now,
+                         struct ctl_error *e)
 {
     if (reply->code) {
         return command_fail_refused(f->command, reply, e);

@@ -108,7 +108,7 @@ const struct list lists[LIST_COUNT] = {
                                        {"lag", "lag", true}, {"contact", "contact_ms", true}),
                       .table = {.cut_to = {[MEMBER_NAME] = 20},
                                 .droppable = {MEMBER_ADDRESS, MEMBER_VERSION, MEMBER_CONTACT,
-                                          MEMBER_DISK, MEMBER_LAG}},
+                                              MEMBER_DISK, MEMBER_LAG}},
                       .fill = fill_members},
     [LIST_LOCKS] = {.title = "Locks",
                     .field = "locks",

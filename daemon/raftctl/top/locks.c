@@ -211,7 +211,7 @@ static void put_member(const json_t *answer, const json_t *id, struct buf *out)
 /* Appends the members that wait in a lock's queue, separated by `comma`. `mark` follows each
  * candidate that is not ready, or differs from the holder. */
 static void put_queue(const json_t *answer, const json_t *row, const char *comma, const char *mark,
-                     struct buf *out)
+                      struct buf *out)
 {
     const json_t *line = json_object_get(row, "waiting_members");
     size_t count = json_array_size(line);

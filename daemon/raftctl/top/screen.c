@@ -116,7 +116,8 @@ bool screen_open(void)
     coloured =
         terminal_has_colour() && has_colors() && start_color() == OK && use_default_colors() == OK;
     for (int style = STYLE_PLAIN + 1; coloured && style < STYLE_COUNT; style++) {
-        (void)init_pair((short)style, style_attributes[style].letters, style_attributes[style].ground);
+        (void)init_pair((short)style, style_attributes[style].letters,
+                        style_attributes[style].ground);
     }
     return true;
 }

@@ -10,7 +10,7 @@
 #include "client/client.h"
 #include "client/lock_name.h"
 #include "client/output.h"
-#include "raftctl/cluster/verdict.h"
+#include "raftctl/cluster/health_check.h"
 #include "raftctl/top/cells.h"
 #include "raftctl/top/feed.h"
 #include "raftctl/top/layout.h"
@@ -206,7 +206,8 @@ int fill_history(const struct invocation *inv, struct admin_request *req, struct
     return lock_name_read(inv->text[OPT_LOCK], &req->key, e);
 }
 
-static void render_lock_history(const struct command_result *r, const json_t *changes, struct buf *out)
+static void render_lock_history(const struct command_result *r, const json_t *changes,
+                                struct buf *out)
 {
     struct buf name = BUF_INIT, pause = BUF_INIT;
     struct table t = {0};

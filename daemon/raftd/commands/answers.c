@@ -29,8 +29,8 @@ void commands_reply(struct server *s, struct command_slot *slot, const struct bu
     commands_slot_close(s, slot);
 }
 
-void commands_refuse(struct server *s, struct command_slot *slot, int code, raft_id leader, const char *why,
-                     struct peer_dial_failure signs)
+void commands_refuse(struct server *s, struct command_slot *slot, int code, raft_id leader,
+                     const char *why, struct peer_dial_failure signs)
 {
     const char *facts = signs.lacks_tls    ? "{\"no_tls\":true}"
                         : signs.is_emptied ? "{\"emptied\":true}"
@@ -47,7 +47,8 @@ void commands_reply_error(struct server *s, struct command_slot *slot, int code,
     commands_refuse(s, slot, code, 0, why, (struct peer_dial_failure){0});
 }
 
-static void run_answer(struct server *s, struct command_slot *slot, const struct node_answer *answer)
+static void run_answer(struct server *s, struct command_slot *slot,
+                       const struct node_answer *answer)
 {
     commands_text_reset(&s->json);
     slot->node_answer = answer;

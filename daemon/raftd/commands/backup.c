@@ -185,11 +185,12 @@ static void open_rows(struct server *s, struct command_slot *slot)
     struct backup_stream *b = slot->backup;
 
     b->snapshot = server_files_status(s) ? server_snapshot_of_memory(s, &b->mark)
-                                          : server_snapshot_open(s, &b->mark);
+                                         : server_snapshot_open(s, &b->mark);
     if (b->snapshot) {
         b->began = b->progressed_at = s->now;
         send_beginning(s, slot);
-    } else if (!server_snapshots_are_blocked(s)) { /* otherwise the end of that wait brings a turn */
+    } else if (!server_snapshots_are_blocked(
+                   s)) { /* otherwise the end of that wait brings a turn */
         commands_reply_error(s, slot, -RD_ENOT_READY, unreadable);
     }
 }
@@ -218,8 +219,8 @@ static void send_rows(struct server *s, struct command_slot *slot)
             more == -RD_ENOT_READY
                 ? "too much was written while the client read the backup slowly: try again"
             : server_files_status(s) ? "the state on this node's disk is damaged: run the command "
-                                        "again, and the backup comes from raftd's memory"
-                                      : unreadable);
+                                       "again, and the backup comes from raftd's memory"
+                                     : unreadable);
         return;
     }
     b->progressed_at = s->now;

@@ -194,7 +194,8 @@ static void run_hold(void *server, struct admin_call *call, struct admin_request
 
     if (code) {
         admin_answer(call, code, 0,
-                     code == -RD_EINVALID ? APPLICATION_NAME_RULE : APPLICATION_TOO_MANY_NAMES, NULL, 0);
+                     code == -RD_EINVALID ? APPLICATION_NAME_RULE : APPLICATION_TOO_MANY_NAMES,
+                     NULL, 0);
         return;
     }
     app->asked_at = s->now;

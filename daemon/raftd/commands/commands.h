@@ -7,7 +7,7 @@
 
 struct command_slot;
 
-struct backup_stream {        /* a backup that a client receives */
+struct backup_stream { /* a backup that a client receives */
     mono_ms until;     /* deadline for the first piece */
     raft_index wanted; /* the rows on disk have to be as of this entry; 0: not known yet */
     void *snapshot;    /* the reader of the rows; NULL until it is opened */
@@ -19,10 +19,10 @@ struct backup_stream {        /* a backup that a client receives */
     bool is_unconfirmed; /* no leader has said that this node has all acknowledged writes */
 };
 
-struct slot_lock {     /* a request for the state of a lock */
-    struct blob *name; /* owned; NULL for other kinds of requests */
-    uint64_t read;     /* number of the first read that begins after the request */
-    uint64_t last_hash;     /* state_hash_of() the last answer; 0 if none was sent */
+struct slot_lock {      /* a request for the state of a lock */
+    struct blob *name;  /* owned; NULL for other kinds of requests */
+    uint64_t read;      /* number of the first read that begins after the request */
+    uint64_t last_hash; /* state_hash_of() the last answer; 0 if none was sent */
 };
 
 struct slot_change { /* a change of the membership or leader, and what was known at its start */
@@ -41,7 +41,7 @@ typedef void commands_answer_fn(struct server *s, struct command_slot *slot);
 #define ANSWERED_BY(answer) (&(commands_answer_fn *const){answer})
 #define ANSWER_OF(call) (*(commands_answer_fn *const *)admin_call_detail(call))
 
-struct command_slot {                   /* an open request that is not a call of the engine */
+struct command_slot {           /* an open request that is not a call of the engine */
     commands_answer_fn *answer; /* NULL: the slot is free */
     uint32_t generation;        /* keeps the token of an earlier request from finding the slot */
     uint32_t next_free;
@@ -56,7 +56,7 @@ struct command_slot {                   /* an open request that is not a call of
     mono_ms began_at;
     struct link *probe;                    /* for `identify`; owned */
     const struct node_answer *node_answer; /* valid while `answer` runs, if the node was asked */
-    struct backup_stream *backup;                 /* for `backup`; owned */
+    struct backup_stream *backup;          /* for `backup`; owned */
     struct slot_lock lock;
 };
 
@@ -68,7 +68,7 @@ extern const struct admin_command commands_lock_state_table[]; /* lock_state.c *
 extern const struct admin_command commands_membership_table[]; /* membership.c */
 extern const struct admin_command commands_identify_table[];   /* identify.c */
 extern const struct admin_command commands_backup_table[];     /* backup.c */
-extern const struct admin_command commands_audit_table[];      /* orders.c */
+extern const struct admin_command commands_audit_table[];      /* audit.c */
 
 /* slots.c: allocates a slot for an open request, and returns its token. `call` is NULL for a
  * request over HTTP. */
@@ -86,8 +86,8 @@ void commands_queue(struct server_tokens *queue, uint64_t token);
 void commands_reply(struct server *s, struct command_slot *slot, const struct buf *json);
 /* Sends an error as the final reply on the admin socket, and closes the slot. It must not be used
  * for views. `leader` is the node to ask instead, or 0. */
-void commands_refuse(struct server *s, struct command_slot *slot, int code, raft_id leader, const char *why,
-                     struct peer_dial_failure signs);
+void commands_refuse(struct server *s, struct command_slot *slot, int code, raft_id leader,
+                     const char *why, struct peer_dial_failure signs);
 void commands_reply_error(struct server *s, struct command_slot *slot, int code, const char *why);
 /* Empties a reply buffer, and frees its memory if it has grown large. */
 void commands_text_reset(struct buf *text);
@@ -125,10 +125,10 @@ void commands_web_members(void *server, struct monitor_call *call);
  * them from that queue. Call it within a turn. */
 void commands_views_ask(struct server *s, uint32_t count);
 
-/* orders.c: creates an audit record for the request, unless it is one step of a command that is
+/* audit.c: creates an audit record for the request, unless it is one step of a command that is
  * already recorded. `member` is the member that the request is about, or 0. */
-void commands_audit_begin(struct server *s, struct command_slot *slot, const struct admin_request *r,
-                          raft_id member);
+void commands_audit_begin(struct server *s, struct command_slot *slot,
+                          const struct admin_request *r, raft_id member);
 /* Completes the request's audit record with the result `code`, if the request has a record. */
 void commands_audit_end(struct server *s, const struct command_slot *slot, int code);
 /* Creates an audit record if `a` ends a leadership transfer from the [api] port. Call it before the

@@ -13,7 +13,8 @@ enum { BEAT_MS = 250 };
 enum { SEARCHED_PER_MS = 100 };
 
 /* Returns a nonzero hash of the lock state that the client would get, to detect changes. */
-static uint64_t state_hash_of(const struct server *s, const struct command_slot *slot, bool is_certain)
+static uint64_t state_hash_of(const struct server *s, const struct command_slot *slot,
+                              bool is_certain)
 {
     const struct state_kv holder = lock_holder(node_state(s->node), slot->lock.name);
     const struct cursor name = cursor_over(slot->lock.name->data, slot->lock.name->size);

@@ -82,8 +82,8 @@ static void put_result(struct server *s, const struct slot_change *c,
     const struct raft_member *member =
         membership_find(raft_membership(node_raft(s->node)), c->asked.id);
     struct report_change_texts words = {.name = node_member_name(s->node, c->asked.id),
-                                 .role = member ? report_role_text(member->role) : NULL,
-                                 .old_name = c->leaving};
+                                        .role = member ? report_role_text(member->role) : NULL,
+                                        .old_name = c->leaving};
     struct buf warning = BUF_INIT;
 
     if (c->asked.kind == PEER_CHANGE_TRANSFER) {
@@ -124,8 +124,8 @@ static void warn_of_target(struct server *s, struct admin_call *call, const stru
     if (warning.size) {
         commands_text_reset(&s->json);
         report_put_progress(&s->json, &c->asked,
-                        &(struct peer_change_reply){.step = PEER_CHANGE_HANDING_OVER},
-                        buf_str(&warning));
+                            &(struct peer_change_reply){.step = PEER_CHANGE_HANDING_OVER},
+                            buf_str(&warning));
         (void)admin_answer_more(call, s->json.data, s->json.size);
     }
     buf_done(&warning);
@@ -142,7 +142,7 @@ static struct mesh missing_links(const struct server *s)
 }
 
 static void start_change(struct server *s, struct admin_call *call, const struct admin_request *r,
-                const struct peer_change *change)
+                         const struct peer_change *change)
 {
     uint64_t token = open_change(s, answer_change, call);
     struct slot_change *c = &commands_slot_find(s, token)->change;
@@ -165,8 +165,9 @@ static void start_change(struct server *s, struct admin_call *call, const struct
 
 /* Starts a change after resolving a member's name. `id` points to a field of `change`; if that is
  * 0, the request has the name of the member. */
-static void start_named_change(struct server *s, struct admin_call *call, const struct admin_request *r,
-                      struct peer_change *change, raft_id *id)
+static void start_named_change(struct server *s, struct admin_call *call,
+                               const struct admin_request *r, struct peer_change *change,
+                               raft_id *id)
 {
     char why[NODE_MESSAGE_SIZE];
 
@@ -196,7 +197,7 @@ static void run_change(void *server, struct admin_call *call, struct admin_reque
     }
     if (form->uses & REQUEST_MEMBER) {
         start_named_change(server, call, r, &change,
-                  form->uses & REQUEST_REPLACES ? &change.replaces : &change.id);
+                           form->uses & REQUEST_REPLACES ? &change.replaces : &change.id);
     } else {
         start_change(server, call, r, &change); /* a step-down: the leader chooses the best voter */
     }

@@ -1,4 +1,5 @@
-/* Open requests about the node and the cluster. A token finds its request until the request ends. */
+/* Open requests about the node and the cluster. A token finds its request until the request
+ * ends. */
 #include "raftd/commands/commands.h"
 
 static uint64_t token_of(const struct server *s, const struct command_slot *slot)

@@ -127,7 +127,8 @@ static void put_lost(struct server *s, struct buf *out)
         has_lost_advertised(s, &advertised)) {
         buf_printf(out, "its host no longer has the address %s, which it advertises", own.host);
     } else if (has_lost_bound(s)) {
-        buf_printf(out, "its host no longer has the address on which it listens: %s", s->bound_address);
+        buf_printf(out, "its host no longer has the address on which it listens: %s",
+                   s->bound_address);
     }
 }
 

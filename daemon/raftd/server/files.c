@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/minmax.h"
 #include "core/state/audit.h"
-#include "raftd/server/errand.h"
+#include "raftd/server/background_job.h"
 #include "raftd/server/server.h"
 
 /* For tests and measurements: the milliseconds before and between the scrubs. */
@@ -99,7 +99,8 @@ static void report_findings(struct server *s)
 {
     const struct server_files *f = &s->files;
     const enum store_file_status status = server_files_status(s);
-    const char *inconclusive = why_inconclusive(s, &f->presence) ? why_inconclusive(s, &f->presence) : why_inconclusive(s, &f->scrub);
+    const char *inconclusive = why_inconclusive(s, &f->presence) ? why_inconclusive(s, &f->presence)
+                                                                 : why_inconclusive(s, &f->scrub);
 
     node_set_finding(s->node, PROBLEM_FILES_LOST,
                      status == STORE_LOST ? f->presence.found.text : NULL);
@@ -256,7 +257,8 @@ void server_files_open(struct server *s)
     struct server_files *f = &s->files;
 
     f->presence.job.store = f->scrub.job.store = s->store;
-    f->presence.runner = background_job_open(s->base, "raftd-files", run_presence_check, &f->presence.job);
+    f->presence.runner =
+        background_job_open(s->base, "raftd-files", run_presence_check, &f->presence.job);
     f->scrub_every_ms = test_ms ? test_ms : SCRUB_EVERY_MS;
     f->scrub_at = s->now + (test_ms ? test_ms : SCRUB_FIRST_MS);
 }

@@ -15,9 +15,9 @@ struct server;
 struct node_out;
 
 struct files_check {
-    struct background_job *runner;      /* NULL if no such check is under way */
-    mono_ms at;                 /* start of the job's next run, or of the current one */
-    struct store_finding found; /* the result of the last finished check */
+    struct background_job *runner; /* NULL if no such check is under way */
+    mono_ms at;                    /* start of the job's next run, or of the current one */
+    struct store_finding found;    /* the result of the last finished check */
     struct files_job {
         struct store *store;
         struct store_finding found;

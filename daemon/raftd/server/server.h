@@ -9,11 +9,11 @@
 #include "base/systemd.h"
 #include "config/config.h"
 #include "core/call/calls.h"
-#include "core/health/orders.h"
+#include "core/health/audit_log.h"
 #include "core/health/past_problems.h"
 #include "core/node/locks/lock_news.h"
 #include "core/node/node.h"
-#include "core/survey/survey.h"
+#include "core/survey/problem_scan.h"
 #include "net/log_limit.h"
 #include "net/net.h"
 #include "ports/admin/admin.h"
@@ -25,7 +25,7 @@
 #include "raftd/server/holders.h"
 #include "raftd/server/shared_read.h"
 #include "raftd/server/stall.h"
-#include "store/memo.h"
+#include "store/cache_file.h"
 #include "store/store.h"
 #include "store/worker.h"
 
@@ -71,15 +71,15 @@ enum cache_file_kind {
 
 struct server_cache_file {
     struct store_cache_file *file; /* may be NULL */
-    uint64_t saved;          /* the content's edit count at the last write */
-    mono_ms save_at;         /* no write begins earlier */
-    bool is_awaited;         /* a request is answered when all edits are written */
+    uint64_t saved;                /* the content's edit count at the last write */
+    mono_ms save_at;               /* no write begins earlier */
+    bool is_awaited;               /* a request is answered when all edits are written */
 };
 
 struct server_lock_history { /* when changes are shown; the node has the history itself */
     struct lock_news news;
-    uint64_t shown_edits;  /* its edit count when a change last caused an early overview */
-    mono_ms show_at; /* changes cause no early overview before this time */
+    uint64_t shown_edits; /* its edit count when a change last caused an early overview */
+    mono_ms show_at;      /* changes cause no early overview before this time */
 };
 
 struct server_lock_list {
@@ -172,19 +172,19 @@ struct server {
     struct buf host_names;   /* that both HTTP ports accept on loopback */
     bool api_is_of_systemd;  /* systemd has passed the sockets of the [api] port */
     struct server_counts counts;
-    struct tls_context *certs;     /* in force; a reload replaces it; NULL: no [tls] */
-    mono_ms certs_report_at;         /* when to update the TLS status in the hello next */
-    mono_ms trial_until;           /* until then, `check-config` continues the trial of net_start_trials() */
+    struct tls_context *certs; /* in force; a reload replaces it; NULL: no [tls] */
+    mono_ms certs_report_at;   /* when to update the TLS status in the hello next */
+    mono_ms trial_until; /* until then, `check-config` continues the trial of net_start_trials() */
     struct tls_context *api_certs; /* `certs` with [api] client_ca; NULL without [api] https */
     struct server_cert_files cert_files;
     struct server_address address;
     mono_ms memory_check_at; /* memory_limit.c */
     struct server_backup backup;
     mono_ms started;
-    uint64_t started_wall_ms; /* `started` on the wall clock */
-    mono_ms ready_at;         /* the end of the start, since when this node hears other nodes */
-    mono_ms now;              /* the time of this turn */
-    mono_ms progress_at;      /* during a long start: when systemd gets the next message */
+    uint64_t started_wall_ms;   /* `started` on the wall clock */
+    mono_ms ready_at;           /* the end of the start, since when this node hears other nodes */
+    mono_ms now;                /* the time of this turn */
+    mono_ms progress_at;        /* during a long start: when systemd gets the next message */
     mono_ms progress_logged_at; /* during a long start: when the log gets the next line */
 
     struct event *timer;
@@ -218,9 +218,10 @@ struct server {
     struct stall stall;
     struct log_limit peer_port_log;
     char bound_address[256]; /* the numeric address of the members' port */
-    bool only_local; /* `bound_address` is a loopback address, although other hosts have to reach it */
-    bool log_full;   /* the warning about a full log was logged */
-    enum server_space space; /* as it was logged last */
+    bool
+        only_local; /* `bound_address` is a loopback address, although other hosts have to reach it */
+    bool log_full;                /* the warning about a full log was logged */
+    enum server_space space;      /* as it was logged last */
     mono_ms impossible_logged_at; /* when an impossible message was last logged; 0: never */
 
     struct store_applied mark; /* the log position and digest of the rows on disk, at the start */
@@ -238,7 +239,7 @@ struct server {
     raft_index checkpoint_snapshot;
     uint32_t checkpoint_format; /* of the checkpoint under way */
 
-    bool has_started;            /* raftd_open() succeeded */
+    bool has_started;    /* raftd_open() succeeded */
     bool draining;       /* stopping: no new requests are accepted, open ones are finished */
     mono_ms drain_until; /* the deadline of the stop; 0: no turn has seen `stop_wanted` */
 
@@ -296,16 +297,17 @@ bool server_peer_port_admits(void *server, int fd);
  * reload. */
 void server_peer_port_review(struct server *s);
 
-/* groups.c: appends a warning for each control group in [api] lease_cgroup that has no effect. */
+/* lease_cgroups.c: appends a warning for each control group in [api] lease_cgroup that has no
+ * effect. */
 void server_cgroups_advise(const struct config *config, const char *path, struct buf *out);
 /* Passes [api] lease_cgroup to owners/. Call it at the start and after a reload. */
 void server_cgroups_apply(struct server *s);
 const char *server_cgroups_trouble(const struct config *config, const struct owners *owners,
-                                  /* Returns why this control group of [api] lease_cgroup has no
+                                   /* Returns why this control group of [api] lease_cgroup has no
                                    * effect, or NULL if it works. */
-                                  const char *group);
+                                   const char *group);
 
-/* health.c: the state of this node's disk. */
+/* disk_health.c: the state of this node's disk. */
 void server_health_turn(struct server *s); /* Reports the status of the disk to the node. */
 /* Records how long a log commit took, to detect a slow disk. */
 void server_health_commit(struct server *s, uint64_t took_ms);

@@ -17,8 +17,8 @@ enum {
     SHARED_READ_ANSWERS_MAX = 64, /* per turn */
 };
 
-/* Called when a client's wait has ended. `unconfirmed` is NULL if the state has every change that was
- * committed before shared_read_wait(), and otherwise says why that is unconfirmed. */
+/* Called when a client's wait has ended. `unconfirmed` is NULL if the state has every change that
+ * was committed before shared_read_wait(), and otherwise says why that is unconfirmed. */
 typedef void shared_read_cb(void *server, void *client, const char *unconfirmed);
 
 struct shared_read { /* set up by shared_read_init() */

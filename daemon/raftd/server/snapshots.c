@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "core/state/image.h"
 #include "core/state/stream.h"
-#include "raftd/server/errand.h"
+#include "raftd/server/background_job.h"
 #include "raftd/server/server.h"
 
 struct snapshot {

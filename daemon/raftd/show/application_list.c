@@ -11,25 +11,26 @@
     for (const struct report_member *(m) = (s)->members.rows;                                      \
          (m) < (s)->members.rows + (s)->members.count; (m)++)
 
-static const struct instance_status *instance_status_of(const struct report_status *s,
-                                              const struct application_row *r, raft_id member)
+static const struct instance_status *
+instance_status_of(const struct report_status *s, const struct application_row *r, raft_id member)
 {
     return table_status_on(s->application.table, r->column, member);
 }
 
 struct application_instance application_instance_on(const struct report_status *s,
-                                         const struct application_row *r, raft_id member)
+                                                    const struct application_row *r, raft_id member)
 {
     const struct instance_status *c = instance_status_of(s, r, member);
     const uint32_t failed_ms = instance_crashed_ms(c);
     const bool leads = member == s->public.leader;
     struct application_instance instance = {.runs = instance_is_connected(c) && leads,
-                                    .waits = instance_is_connected(c) && !leads};
+                                            .waits = instance_is_connected(c) && !leads};
 
     MEMBER_EACH (m, s) { /* the last report of a silent member may no longer be true */
         instance.waits &= m->id != member || m->answers != REPORT_NO;
     }
-    if (member == s->application.majority_loss.member && s->application.majority_loss.age_ms < c->lost_ms &&
+    if (member == s->application.majority_loss.member &&
+        s->application.majority_loss.age_ms < c->lost_ms &&
         (instance_is_connected(c) || c->gone_ms < APPLICATION_MEMORY_MS)) {
         instance.loss = LOSS_MAJORITY;
         instance.loss_ms = s->application.majority_loss.age_ms;
@@ -68,8 +69,8 @@ static const char *state_phrase(const struct report_status *s, const struct appl
 
     if (r->state == APPLICATION_FAILING && own->lost_ms >= SERVICE_RESTART_MS) {
         return !instance_is_connected(own) ? "has not been restarted"
-               : r->is_starting        ? "is starting"
-                                       : "has run for less than 10s";
+               : r->is_starting            ? "is starting"
+                                           : "has run for less than 10s";
     }
     return is_shown_as_starting(r) ? "is starting" : state_phrases[r->state];
 }
@@ -103,15 +104,15 @@ static bool has_no_instance(const struct report_status *s, const struct applicat
 
 /* Returns the instance on `member` as the sentences describe it. If no host has an instance, a
  * failure from before the present outage is left out, because it would be taken for the cause. */
-static struct application_instance described_instance(const struct report_status *s,
-                                                  const struct application_row *r, raft_id member)
+static struct application_instance
+described_instance(const struct report_status *s, const struct application_row *r, raft_id member)
 {
     struct application_instance instance = application_instance_on(s, r, member);
 
     if (instance.loss == LOSS_FAILED && r->record && service_is_in_outage(&r->record->status) &&
         has_no_instance(s, r) &&
         instance.loss_ms > SERVICE_SETTLE_MS + service_age_ms(&r->record->status, SERVICE_WENT_DOWN,
-                                                          s->application.view.now)) {
+                                                              s->application.view.now)) {
         instance.loss = LOSS_NONE;
     }
     return instance;
@@ -205,12 +206,14 @@ static void put_other_losses(const struct report_status *s, const struct applica
 {
     MEMBER_EACH (m, s) {
         const struct application_instance instance = described_instance(s, r, m->id);
-        const bool is_mentioned = m->id == s->public.leader || (instance.waits && !obstacle_of(s, m));
+        const bool is_mentioned =
+            m->id == s->public.leader || (instance.waits && !obstacle_of(s, m));
 
         if (instance.loss == LOSS_MAJORITY) {
             buf_put_str(out, ". ");
             buf_put_str(out, m->label.text);
-            buf_printf(out, " lost the majority %s ago", human_duration_text(instance.loss_ms).text);
+            buf_printf(out, " lost the majority %s ago",
+                       human_duration_text(instance.loss_ms).text);
         } else if (instance.loss == LOSS_FAILED && !is_mentioned) {
             put_loss(". It", instance, out);
             buf_put_str(out, " on ");
@@ -264,7 +267,7 @@ static const struct report_member *best_standby(const struct report_status *s,
 /* Appends why the leadership does not move to a waiting instance. Returns false and appends nothing
  * if the leader gives no reason. */
 static bool put_why_leader_stays(const struct report_status *s, const struct application_row *r,
-                        struct buf *out)
+                                 struct buf *out)
 {
     const struct report_member *best = best_standby(s, r);
     const size_t begin = out->size;
@@ -369,7 +372,7 @@ static void put_cause(const struct report_status *s, const struct service_failur
 /* Appends a sentence that names an application whose stop delays this one's move, if there is any.
  * All applications move together, so one that has ended waits until the others have stopped. */
 static void put_move_blocker(const struct report_status *s, const struct application_row *r,
-                        struct buf *out)
+                             struct buf *out)
 {
     APPLICATION_ROW_EACH (other, s) {
         if (r->state == APPLICATION_MOVING && other != r &&
@@ -410,7 +413,7 @@ static void put_outage(const struct report_status *s, const struct application_r
 }
 
 void application_list_put_outage(const struct report_status *s, const struct table_column *column,
-                               const struct service_record *record, struct buf *out)
+                                 const struct service_record *record, struct buf *out)
 {
     APPLICATION_ROW_EACH (r, s) {
         if (r->column != column) {

@@ -18,7 +18,8 @@ struct application_instance { /* the instance of an application on one member */
     uint32_t loss_ms; /* time since that loss */
 };
 struct application_instance application_instance_on(const struct report_status *s,
-                                         const struct application_row *r, raft_id member);
+                                                    const struct application_row *r,
+                                                    raft_id member);
 
 /* Builds the sorted rows and the summary line of s->application. s->members must be filled
  * first. */
@@ -26,7 +27,7 @@ void application_list_fill(struct report_status *s);
 /* Appends the description of the outage of the application in `column`, starting with its label. If
  * `column` is NULL, appends the summary of all applications. */
 void application_list_put_outage(const struct report_status *s, const struct table_column *column,
-                               const struct service_record *record, struct buf *out);
+                                 const struct service_record *record, struct buf *out);
 /* Attaches the service record to each application's row. `down` has a bit for each column of the
  * application table that is listed as a problem, and those rows are flagged as down. */
 void application_list_add_records(struct report_status *s, const struct service_table *records,

@@ -7,7 +7,7 @@
 #include "core/native/lock.h"
 #include "core/node/locks/lock_words.h"
 #include "core/raft/membership.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 #include "raftd/show/show.h"
 
 /* ---- Whether a lock is held through this node ---- */
@@ -185,7 +185,9 @@ static void answer_dns_query(void *server, void *query, const char *why_unconfir
     const char *lock = dns_lock_name(query);
     char ip[SOCKET_HOST_SIZE] = "";
     struct dns_holder holder = {.finding = DNS_UNSURE, .name = "", .address = "", .ip = ip};
-    raft_id id = why_unconfirmed ? 0 : lock ? find_holder(s, lock, &holder) : find_leader(s, &holder);
+    raft_id id = why_unconfirmed ? 0
+                 : lock          ? find_holder(s, lock, &holder)
+                                 : find_leader(s, &holder);
     const struct raft_member *member = membership_find(raft_membership(node_raft(s->node)), id);
 
     if (holder.finding == DNS_NO_HOLDER && has_names_below(s, lock)) {

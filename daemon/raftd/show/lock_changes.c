@@ -5,7 +5,7 @@
 
 #include "base/password.h"
 #include "core/native/lock.h"
-#include "core/node/locks/lock_verdict.h"
+#include "core/node/locks/lock_analysis.h"
 #include "core/state/pauses.h"
 
 void lock_changes_put_member(struct jw *j, const char *key, raft_id member)
@@ -72,8 +72,8 @@ static void put_flaps(struct jw *j, const struct lock_record *r, uint64_t now_ms
     }
 }
 
-static void begin_change_object(struct jw *j, const struct lock_log *log, const struct lock_change *c,
-                        const struct leader_history *leaders)
+static void begin_change_object(struct jw *j, const struct lock_log *log,
+                                const struct lock_change *c, const struct leader_history *leaders)
 {
     const uint64_t lost_ms = lock_analysis_lost_ms(log, c, leaders);
 
@@ -142,8 +142,8 @@ static void put_change(struct jw *j, const struct node *node, const struct lock_
 }
 
 void lock_changes_put_history(struct buf *out, const struct node *node,
-                         const struct leader_history *leaders, struct cursor name, uint64_t now_ms,
-                         bool is_privileged)
+                              const struct leader_history *leaders, struct cursor name,
+                              uint64_t now_ms, bool is_privileged)
 {
     const struct lock_history *h = node_lock_history(node);
     const struct lock_record *r = lock_history_find(h, name.data, name.left);

@@ -24,7 +24,7 @@ void lock_changes_put_recent(struct jw *j, const struct lock_record *r, uint32_t
 /* Appends the whole history of the lock `name` as a JSON object. The output of scripts is included
  * only for a privileged user. */
 void lock_changes_put_history(struct buf *out, const struct node *node,
-                         const struct leader_history *leaders, struct cursor name, uint64_t now_ms,
-                         bool is_privileged);
+                              const struct leader_history *leaders, struct cursor name,
+                              uint64_t now_ms, bool is_privileged);
 
 #endif

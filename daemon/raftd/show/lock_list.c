@@ -7,9 +7,9 @@
 #include "core/native/lock.h"
 #include "core/native/once.h"
 #include "core/native/report.h"
-#include "core/node/locks/lock_verdict.h"
-#include "core/state/own.h"
-#include "core/survey/lock_survey.h"
+#include "core/node/locks/lock_analysis.h"
+#include "core/state/internal_keys.h"
+#include "core/survey/lock_scan.h"
 #include "raftd/show/lock_changes.h"
 #include "raftd/show/service_json.h"
 
@@ -39,13 +39,14 @@ static void put_name(struct jw *j, const void *name, size_t name_size)
     }
 }
 
-static void put_waiting(struct jw *j, const struct state *state, const struct state_lock_queue *line)
+static void put_waiting(struct jw *j, const struct state *state,
+                        const struct state_lock_queue *line)
 {
     struct state_kv at = line->first;
 
     jw_array(j, "waiting_members");
-    for (uint32_t i = 0; i < LOCK_LIST_WAITING_MAX && state_candidate_after(state, at.key, at.key_size, &at);
-         i++) {
+    for (uint32_t i = 0;
+         i < LOCK_LIST_WAITING_MAX && state_candidate_after(state, at.key, at.key_size, &at); i++) {
         lock_changes_put_member(j, NULL, candidate_flags_find(state, at.lease).member);
     }
     jw_array_end(j);
@@ -81,7 +82,7 @@ static void put_units(struct jw *j, struct cursor units)
 }
 
 static void put_differing_setups(struct jw *j, const struct state *state, struct cursor name,
-                          const struct lock_hosts *h)
+                                 const struct lock_hosts *h)
 {
     const struct status_record of_holder = status_record_find(state, name, h->queue.first.lease);
 
@@ -142,14 +143,15 @@ static uint32_t put_hosts(struct jw *j, const struct lock_view *v, struct cursor
 
 /* Writes a held lock as a JSON object, with up to `changes` recent changes. Returns the number of
  * steps that it took. */
-static uint32_t put_lock(struct jw *j, const struct lock_view *v, const struct state_lock_queue *line,
-                         uint32_t changes)
+static uint32_t put_lock(struct jw *j, const struct lock_view *v,
+                         const struct state_lock_queue *line, uint32_t changes)
 {
     const struct state_kv *holder = &line->first;
     const struct cursor name = cursor_over(holder->key, line->name_size);
     const struct lock_record *record = lock_history_of(node_lock_history(v->node), holder);
     const struct lock_flags flags = lock_flags_of(node_state(v->node), name, holder->lease);
-    const struct status_record status_record = status_record_find(node_state(v->node), name, holder->lease);
+    const struct status_record status_record =
+        status_record_find(node_state(v->node), name, holder->lease);
 
     put_name(j, holder->key, line->name_size);
     jw_strn(j, "value", holder->value, lock_history_public_size(holder));
@@ -219,7 +221,8 @@ static enum lock_list_group group_of(const struct lock_facts *f)
 
 /* Selects up to LOCK_LIST_SELECTED_MAX locks of the groups from `first` to `last`, ordered by group
  * and then by name. */
-static struct lock_selection select_locks(const struct lock_scan *scan, enum lock_list_group first, enum lock_list_group last)
+static struct lock_selection select_locks(const struct lock_scan *scan, enum lock_list_group first,
+                                          enum lock_list_group last)
 {
     struct lock_selection c = {0};
 
@@ -236,10 +239,10 @@ static struct lock_selection select_locks(const struct lock_scan *scan, enum loc
 /* ---- The lists ---- */
 
 struct lock_page {
-    struct cursor from;     /* the name to start at */
-    uint32_t changes;       /* how many changes to show for each lock */
+    struct cursor from;             /* the name to start at */
+    uint32_t changes;               /* how many changes to show for each lock */
     struct lock_selection troubled; /* listed even if locks before them are left out */
-    struct state_lock_queue next; /* output: the first lock that was left out; length 0: none */
+    struct state_lock_queue next;   /* output: the first lock that was left out; length 0: none */
 };
 
 static uint32_t put_locks(struct jw *j, const struct lock_view *v, struct lock_page *l)

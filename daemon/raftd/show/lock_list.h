@@ -12,7 +12,7 @@
 enum {
     LOCK_LIST_ROWS_MAX = 100,       /* entries of each list */
     LOCK_LIST_BYTES_MAX = 48 << 10, /* beyond this size, only locks in trouble are added */
-    LOCK_LIST_SELECTED_MAX = 20,      /* free locks, and also held locks in trouble */
+    LOCK_LIST_SELECTED_MAX = 20,    /* free locks, and also held locks in trouble */
     LOCK_LIST_WAITING_MAX = 8,      /* waiting members that are shown for one lock */
     LOCK_LIST_CHANGES = 400,        /* changes that the overview divides among its locks */
     LOCK_LIST_CHANGES_MIN = 4,      /* bounds of one lock's share of those changes */

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "base/units.h"
-#include "core/node/locks/lock_verdict.h"
+#include "core/node/locks/lock_analysis.h"
 #include "core/state/pauses.h"
 #include "raftd/show/show.h"
 
@@ -50,7 +50,8 @@ static void log_change(void *server, const struct lock_record *r, const struct l
     log_write(is_bad ? LOG_WARNING : LOG_NOTICE, "raftd",
               c->fence ? "a lock has a new holder" : "a lock has no holder",
               LOG_STR("lock", escape_zero_bytes(r->name, r->name_size, &name)),
-              nonzero_field("member", c->member), LOG_STR("name", node_member_name(s->node, c->member)),
+              nonzero_field("member", c->member),
+              LOG_STR("name", node_member_name(s->node, c->member)),
               nonzero_field("fence", c->fence), LOG_STR("cause", lock_analysis_cause_word(c)),
               LOG_STR("why", buf_str(&why)), LOG_STR("gap", gap), LOG_STR("gap_max", gap_max),
               LOG_STR("ago", ago), nonzero_field("suppressed", left_out), LOG_END);

@@ -108,9 +108,12 @@ static void log_handover(struct server *s, const struct node_out *out)
 static void log_handover_reason(const struct server *s, const struct node_out *out)
 {
     static const char *const texts[HANDOVER_REASONS] = {
-        [HANDOVER_REASON_ABSENT] = "this leader lacks an application: handing over to a voter that has it",
-        [HANDOVER_REASON_STOPPED] = "the application was stopped here: handing over to a voter that has it",
-        [HANDOVER_REASON_FAILED] = "the application has failed here: handing over to a voter that has it",
+        [HANDOVER_REASON_ABSENT] =
+            "this leader lacks an application: handing over to a voter that has it",
+        [HANDOVER_REASON_STOPPED] =
+            "the application was stopped here: handing over to a voter that has it",
+        [HANDOVER_REASON_FAILED] =
+            "the application has failed here: handing over to a voter that has it",
         [HANDOVER_REASON_MAJORITY] =
             "this leader lost the majority, so its program was stopped: handing over",
         [HANDOVER_REASON_DRAINED] = "this leader is drained: handing over to a voter that is not",

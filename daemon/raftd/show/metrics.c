@@ -94,8 +94,8 @@ static void put_disk(struct buf *out, const struct metric *m, const struct metri
     }
 }
 
-static void put_reached_limits(struct buf *out, const struct metric *m, const struct report_limit *limits,
-                        uint32_t count)
+static void put_reached_limits(struct buf *out, const struct metric *m,
+                               const struct report_limit *limits, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         buf_printf(out, "%s{limit=\"%s\"} %d\n", m->name, limits[i].name, limits[i].is_reached);
@@ -112,7 +112,8 @@ static void put_admin_limits(struct buf *out, const struct metric *m, const stru
     put_reached_limits(out, m, v->status.admin_limits, v->status.admin_limits_count);
 }
 
-static void put_leader_contact(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_leader_contact(struct buf *out, const struct metric *m,
+                               const struct metrics_view *v)
 {
     if (v->status.public.leader) {
         buf_printf(out, "%s %.9g\n", m->name, (double)v->status.public.contact_ms / MS);
@@ -133,7 +134,8 @@ static void put_requests(struct buf *out, const struct metric *m, const struct m
     put_results(out, m->name, "change", v->counts.changes);
 }
 
-static void put_renewal_delays(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_renewal_delays(struct buf *out, const struct metric *m,
+                               const struct metrics_view *v)
 {
     for (uint32_t i = 0; i < CALL_DELAY_BOUNDS; i++) {
         buf_printf(out, "%s_bucket{le=\"%g\"} %" PRIu64 "\n", m->name, call_delay_bounds_ms[i] / MS,
@@ -188,7 +190,8 @@ static void put_names(struct buf *out, const struct metric *m, const struct metr
     }
 }
 
-static void put_member_in_maintenance(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_member_in_maintenance(struct buf *out, const struct metric *m,
+                                      const struct metrics_view *v)
 {
     if (v->status.maintenance.member) {
         put_name(out, m, v->status.maintenance.member, v->status.maintenance.name);
@@ -296,7 +299,8 @@ static void put_problems(struct buf *out, const struct metric *m, const struct m
     }
 }
 
-static void put_problems_left_out(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_problems_left_out(struct buf *out, const struct metric *m,
+                                  const struct metrics_view *v)
 {
     buf_printf(out, "%s %" PRIu32 "\n", m->name, v->status.problems.left_out);
 }
@@ -312,7 +316,8 @@ static void put_locks(struct buf *out, const struct metric *m, const struct metr
     }
 }
 
-static void put_locks_left_out(struct buf *out, const struct metric *m, const struct metrics_view *v)
+static void put_locks_left_out(struct buf *out, const struct metric *m,
+                               const struct metrics_view *v)
 {
     uint64_t count = v->status.locks;
 
@@ -350,14 +355,17 @@ static void put_instances(struct buf *out, const struct metric *m, const struct 
     APPLICATION_ROW_EACH (r, &v->status) {
         for (uint32_t i = 0; i < v->status.members.count && r->state; i++) {
             const struct report_member *member = &v->status.members.rows[i];
-            const struct application_instance instance = application_instance_on(&v->status, r, member->id);
+            const struct application_instance instance =
+                application_instance_on(&v->status, r, member->id);
 
-            if (m->offset == INSTANCE_VALUE_RUNS ? instance.runs || instance.waits : instance.loss == LOSS_FAILED) {
+            if (m->offset == INSTANCE_VALUE_RUNS ? instance.runs || instance.waits
+                                                 : instance.loss == LOSS_FAILED) {
                 put_application_label(out, m, r);
                 buf_printf(out, "\",id=\"%" PRIu32 "\",member=\"", member->id);
                 put_label(out, (const uint8_t *)member->name, strlen(member->name));
                 buf_printf(out, "\"} %.15g\n",
-                           (m->offset == INSTANCE_VALUE_RUNS ? instance.runs : instance.loss_ms) / m->divisor);
+                           (m->offset == INSTANCE_VALUE_RUNS ? instance.runs : instance.loss_ms) /
+                               m->divisor);
             }
         }
     }

@@ -43,12 +43,13 @@ static void put_overview(struct server *s, enum lock_list_access access, struct 
     status.public.is_leader = false;
     status.public.lease_remaining_ms = 0;
     uint32_t lease_ms = raft_lease_remaining(node_raft(s->node), s->now);
-    report_put_overview(out, &(struct report_overview){.status = &status,
-                                                   .now_ms = mono_wall_ms(),
-                                                   .lease_ms = lease_ms ? lease_ms : REPORT_UNKNOWN,
-                                                   .reads = s->calls.counts[CALL_READ].answered,
-                                                   .lock_list = cached_lock_list(s, access),
-                                                   .leader_history = &s->leaders});
+    report_put_overview(out,
+                        &(struct report_overview){.status = &status,
+                                                  .now_ms = mono_wall_ms(),
+                                                  .lease_ms = lease_ms ? lease_ms : REPORT_UNKNOWN,
+                                                  .reads = s->calls.counts[CALL_READ].answered,
+                                                  .lock_list = cached_lock_list(s, access),
+                                                  .leader_history = &s->leaders});
     show_past_problems(s, access == LOCK_LIST_ALL, REPORT_RECENT_CHANGES, out);
 }
 
@@ -107,7 +108,8 @@ void show_history_privileged(const struct server *s, struct buf *out)
     put_history(s, true, out);
 }
 
-bool show_lock_history(const struct server *s, bool is_privileged, struct cursor name, struct buf *out)
+bool show_lock_history(const struct server *s, bool is_privileged, struct cursor name,
+                       struct buf *out)
 {
     if (!is_privileged && public_access(s) == LOCK_LIST_NOTHING) {
         return false;
@@ -139,16 +141,18 @@ static uint64_t locks_version(struct server *s)
 uint64_t show_overview_version(void *server)
 {
     struct server *s = server;
-    const uint64_t own[] = {
-        s->leaders.edits,  s->past_problems.edits,      s->seen.state, s->seen.leader,
-        s->seen.is_leader, s->seen_membership, locks_version(s), node_application_state(s->node)};
+    const uint64_t own[] = {s->leaders.edits,  s->past_problems.edits,
+                            s->seen.state,     s->seen.leader,
+                            s->seen.is_leader, s->seen_membership,
+                            locks_version(s),  node_application_state(s->node)};
     struct node_health health;
     struct node_links links;
 
     node_health_get(s->node, s->now, &health);
     node_links_get(s->node, &health, &links);
     uint64_t version = hash64(health.by, own, sizeof own);
-    version = hash64(version, links.mesh.missing_links[MESH_LASTING], sizeof links.mesh.missing_links[MESH_LASTING]);
+    version = hash64(version, links.mesh.missing_links[MESH_LASTING],
+                     sizeof links.mesh.missing_links[MESH_LASTING]);
     for (uint32_t i = 0; i < health.count; i++) {
         const struct node_member_health *m = &health.members[i];
         const uint64_t row[] = {m->ability, m->disk, net_is_connected(s->net, m->id)};

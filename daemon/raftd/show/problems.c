@@ -26,17 +26,17 @@ void show_problems(struct server *s, const struct lock_scan *locks, bool shows_l
                    struct report_status *out)
 {
     const struct scan_input in = {.now = s->now,
-                                    .wall_ms = mono_wall_ms(),
-                                    .hides_locks = !shows_locks,
-                                    .listed = &s->config->locks,
-                                    .locks = locks,
-                                    .failures = &s->failures,
-                                    .disk = server_disk_status(s),
-                                    .free_bytes = out->free_bytes,
-                                    .reserve_bytes = out->reserve_bytes,
-                                    .put_application = put_application,
-                                    .proving_ms = out->application.proving_ms,
-                                    .arg = out};
+                                  .wall_ms = mono_wall_ms(),
+                                  .hides_locks = !shows_locks,
+                                  .listed = &s->config->locks,
+                                  .locks = locks,
+                                  .failures = &s->failures,
+                                  .disk = server_disk_status(s),
+                                  .free_bytes = out->free_bytes,
+                                  .reserve_bytes = out->reserve_bytes,
+                                  .put_application = put_application,
+                                  .proving_ms = out->application.proving_ms,
+                                  .arg = out};
     struct report_health *h = &out->health;
     struct scan_result result;
     struct buf line = BUF_INIT;

@@ -87,8 +87,8 @@ struct report_health {
     bool is_unsettled; /* as in struct node_links */
     bool is_starting;  /* the health is bad, but perhaps only because this process is new */
     char differences[HEALTH_SETTINGS][REPORT_LINE_SIZE / 4]; /* "": all members agree */
-    raft_id reported_by;      /* the leader that reported this; 0: this node's own view */
-    uint64_t age_ms; /* since that leader's report; REPORT_UNKNOWN: there is none */
+    raft_id reported_by; /* the leader that reported this; 0: this node's own view */
+    uint64_t age_ms;     /* since that leader's report; REPORT_UNKNOWN: there is none */
 };
 
 struct application_row {
@@ -174,7 +174,8 @@ struct report_status {
     bool is_privileged; /* the client is privileged, so it may see the output of scripts */
     uint64_t now_ms;    /* the wall clock time to which the problems' ages refer */
     struct report_application application;
-    /* The committed membership. `voters`, `majority` and `tally` refer to the membership in force. */
+    /* The committed membership. `voters`, `majority` and `tally` refer to the membership in
+     * force. */
     struct report_members members;
     const char *disk_state; /* peer_disk_text() */
     uint32_t log_commit_p50_us, log_commit_p99_us;
@@ -195,10 +196,10 @@ struct report_change_request { /* the parts of a requested change that its resul
     char address[RAFT_ADDRESS_SIZE]; /* only for PEER_CHANGE_ADDRESS */
 };
 
-struct report_change_texts {     /* texts for the result of a change. NULL or "": there is none */
-    const char *name;     /* of the member that is changed, or of the new leader */
-    const char *old_name; /* of the member that is replaced, or of the previous leader */
-    const char *role;     /* of the member that replaces it */
+struct report_change_texts { /* texts for the result of a change. NULL or "": there is none */
+    const char *name;        /* of the member that is changed, or of the new leader */
+    const char *old_name;    /* of the member that is replaced, or of the previous leader */
+    const char *role;        /* of the member that replaces it */
     const char *warning;
 };
 
@@ -216,10 +217,10 @@ struct report_hold { /* the additional fields of the answer to `hold` */
 };
 void report_put_hold(struct buf *out, const struct node_public *p, const struct report_hold *h);
 void report_put_watch(struct buf *out, const struct node_public *p, const struct report_leader *l);
-/* Appends the same JSON as report_put_watch(), with the flag `duplicate`. It is for an exec whose name
- * another exec already uses. */
+/* Appends the same JSON as report_put_watch(), with the flag `duplicate`. It is for an exec whose
+ * name another exec already uses. */
 void report_put_duplicate_watch(struct buf *out, const struct node_public *p,
-                               const struct report_leader *l);
+                                const struct report_leader *l);
 
 enum { REPORT_RECENT_CHANGES = 20 }; /* changes of the leader that the overview shows */
 
@@ -232,28 +233,31 @@ struct report_overview {
     const struct leader_history *leader_history;
 };
 void report_put_overview(struct buf *out, const struct report_overview *o);
-void report_put_history(struct buf *out, const struct leader_history *c, const struct report_members *m,
-                    uint64_t now_ms);
+void report_put_history(struct buf *out, const struct leader_history *c,
+                        const struct report_members *m, uint64_t now_ms);
 
 /* Appends the JSON answer of /v1/leader. */
 struct report_http_leader { /* the additional fields of /v1/leader */
     struct uuid cluster;
     raft_id self;
     struct report_leader leader;
-    const char *no_leader_reason; /* why no leader is known, as a word for programs; NULL: one is known */
+    const char
+        *no_leader_reason; /* why no leader is known, as a word for programs; NULL: one is known */
     uint64_t etag;
 };
-void report_put_http_leader(struct buf *out, const struct node_public *p, const struct report_http_leader *w);
+void report_put_http_leader(struct buf *out, const struct node_public *p,
+                            const struct report_http_leader *w);
 
 void report_put_backup(struct buf *out, uint64_t index, uint64_t revision, uint64_t bytes,
-                   bool is_unconfirmed);
+                       bool is_unconfirmed);
 void report_put_bootstrap(struct buf *out, const struct uuid *cluster);
 /* Appends the JSON result of a finished membership change or handover. */
 void report_put_change(struct buf *out, const struct report_change_request *asked,
-                   const struct peer_change_reply *done, const struct report_change_texts *words);
+                       const struct peer_change_reply *done,
+                       const struct report_change_texts *words);
 /* Appends the JSON that reports the progress of an unfinished membership change or handover.
  * `warning` may be "". */
 void report_put_progress(struct buf *out, const struct report_change_request *asked,
-                     const struct peer_change_reply *reply, const char *warning);
+                         const struct peer_change_reply *reply, const char *warning);
 
 #endif

@@ -21,7 +21,7 @@ void show_warn_of_successor(const struct server *s, raft_id id, struct peer_host
 void show_warn_of_step_down(const struct server *s, struct buf *out);
 
 /* Returns the leader's address, URI and name for the functions of report.h. As in all data that
- * view.c collects, the strings are borrowed until the node's next turn. */
+ * collect.c collects, the strings are borrowed until the node's next turn. */
 struct report_leader show_leader(const struct server *s, const struct node_public *p);
 void show_members(const struct server *s, struct report_members *out);
 /* Clears the fields of `p` that change all the time, so that watchers get only real changes. It
@@ -88,8 +88,8 @@ void show_status_line(struct server *s);
 void show_log_lines_turn(struct server *s, const struct node_out *out);
 
 /* Appends the JSON answer of `lock-state`, which says whether the lock is held through this node.
- * `why_unconfirmed` is NULL if this node's state is current, and otherwise says why that is unconfirmed (see
- * shared_read.h). */
+ * `why_unconfirmed` is NULL if this node's state is current, and otherwise says why that is
+ * unconfirmed (see shared_read.h). */
 void show_lock_state(const struct server *s, const struct blob *name, const char *why_unconfirmed,
                      struct buf *out);
 /* Implements monitor_ops.check_lock: after a linearizable read, answers whether the lock is held

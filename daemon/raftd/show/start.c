@@ -34,9 +34,9 @@ static bool is_awaited(const struct server *s, const struct node_member_health *
     const raft_id self = s->config->node_id;
     const bool catches_up = m->ability == RAFT_BEHIND || m->ability == RAFT_NEEDS_SNAPSHOT;
 
-    return may_answer(s, m->id) &&
-           (!m->answers || (m->id == self && catches_up) ||
-            mesh_lacks_link(mesh, MESH_NOW, m->id, self) || mesh_lacks_link(mesh, MESH_NOW, self, m->id));
+    return may_answer(s, m->id) && (!m->answers || (m->id == self && catches_up) ||
+                                    mesh_lacks_link(mesh, MESH_NOW, m->id, self) ||
+                                    mesh_lacks_link(mesh, MESH_NOW, self, m->id));
 }
 
 static bool awaits_members(const struct server *s, const struct node_health *health)

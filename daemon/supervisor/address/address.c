@@ -8,10 +8,10 @@
 #include "base/mono.h"
 #include "base/ttl.h"
 #include "client/output.h"
+#include "supervisor/address/address_option.h"
 #include "supervisor/address/announce.h"
 #include "supervisor/address/host.h"
-#include "supervisor/address/others.h"
-#include "supervisor/address/spelling.h"
+#include "supervisor/address/other_hosts.h"
 #include "supervisor/lockfile/lock_file.h"
 
 enum {
@@ -114,8 +114,8 @@ static void announce_address(struct address *a, uint64_t by)
 static int prepare_interface(struct address *a)
 {
     struct address_scan s = {0};
-    bool has_own_address =
-        netlink_scan_addresses(&a->cidr, a->link.index, &s) == 0 && s.subnet_prefix == a->cidr.prefix;
+    bool has_own_address = netlink_scan_addresses(&a->cidr, a->link.index, &s) == 0 &&
+                           s.subnet_prefix == a->cidr.prefix;
     bool is_first = !has_own_address && !cidr_is_single(&a->source.form);
 
     a->needs_route = is_first && a->cidr.family == AF_INET6;
@@ -151,7 +151,8 @@ static int put_address(struct address *a, uint64_t ends_at)
         code = a->needs_route ? netlink_put_route(c, c, index, seconds)
                               : source_route(&a->source, &a->cidr, index);
     }
-    if (code == 0 && lifetime_record_put(&a->lifetime, is_new || a->down_since || a->is_moved, now)) {
+    if (code == 0 &&
+        lifetime_record_put(&a->lifetime, is_new || a->down_since || a->is_moved, now)) {
         a->is_moved = false;
         announce_address(a, by);
     }
@@ -184,7 +185,8 @@ static void renew(struct resource *r, struct resource_context *c)
 
     if (a->filter.times) {
         a->lifetime.margin_ms = deadline_margin_ms(d);
-        filter_set_period(&a->filter, deadline_kill_at(d), lifetime_gone_by(&a->lifetime, d->ends_at));
+        filter_set_period(&a->filter, deadline_kill_at(d),
+                          lifetime_gone_by(&a->lifetime, d->ends_at));
     }
 }
 
@@ -367,7 +369,8 @@ static int open_sockets(struct addresses *all, struct address *a, struct ctl_err
 {
     int *shared = &all->announcers[a->cidr.family == AF_INET6];
 
-    a->announcer = *shared = *shared < 0 ? host_open_announcer(&a->cidr, a->filter.handle, e) : *shared;
+    a->announcer = *shared =
+        *shared < 0 ? host_open_announcer(&a->cidr, a->filter.handle, e) : *shared;
     if (a->announcer < 0) {
         return a->announcer;
     }
@@ -413,7 +416,7 @@ static int open_one(struct addresses *all, struct address *a, const struct invoc
         return 0;
     }
     a->is_from_keepalived = inv->set[OPT_DRY_RUN] && code == -RD_ENOT_READY &&
-                     host_has_keepalived_address(a->interface, &a->cidr, &a->link);
+                            host_has_keepalived_address(a->interface, &a->cidr, &a->link);
     code = a->is_from_keepalived ? 0 : code;
     if (inv->set[OPT_DRY_RUN] && is_short && code == 0) {
         return check_filter(a, e);
@@ -432,8 +435,11 @@ bool addresses_are_probed(const struct invocation *inv)
 int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t ttl_ms,
                    struct ctl_error *e)
 {
-    static const struct resource_kind kind = {
-        .evaluate_fitness = evaluate_fitness, .start = start, .turn = turn, .renew = renew, .stop = stop};
+    static const struct resource_kind kind = {.evaluate_fitness = evaluate_fitness,
+                                              .start = start,
+                                              .turn = turn,
+                                              .renew = renew,
+                                              .stop = stop};
 
     if (!inv->addresses.count) {
         return 0;
@@ -467,5 +473,6 @@ int addresses_open(struct addresses *all, const struct invocation *inv, uint64_t
     }
     const bool probes =
         addresses_are_probed(inv) && !inv->set[OPT_DRY_RUN] && !inv->set[OPT_CLEAN_UP];
-    return probes && others_open(all, e) ? lock_file_locate_error(inv, inv->addresses.line[0], e) : 0;
+    return probes && others_open(all, e) ? lock_file_locate_error(inv, inv->addresses.line[0], e)
+                                         : 0;
 }

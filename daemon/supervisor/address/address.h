@@ -1,6 +1,6 @@
 /* address.h - the virtual IPs of a lock. Each is a resource, which is gone before the lease is
  * released or expires. To *put* an address is to add it, or to restart its lifetime. The probe for
- * other hosts (others.h) starts before them. Threads: one. */
+ * other hosts (other_hosts.h) starts before them. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_ADDRESS_ADDRESS_H
 #define RAFTD_SUPERVISOR_ADDRESS_ADDRESS_H
 
@@ -8,7 +8,7 @@
 #include "supervisor/address/netlink.h"
 #include "supervisor/address/source.h"
 #include "supervisor/process/resource.h"
-#include "supervisor/rules/hearing.h"
+#include "supervisor/rules/probe_round.h"
 #include "supervisor/rules/vacancy.h"
 
 struct address {
@@ -36,7 +36,7 @@ struct address {
     uint64_t retry_at;
     uint64_t waits_until; /* until when to wait for a killed holder's address to expire; or 0 */
     uint64_t gone_at;     /* the kernel has removed the address by then; 0 unless stopping */
-    int remove_error;      /* the error of the first removal */
+    int remove_error;     /* the error of the first removal */
     char why_down[128];
 };
 

@@ -5,8 +5,8 @@
 #include <netpacket/packet.h>
 #include <string.h>
 
+#include "supervisor/address/deadline_send.h"
 #include "supervisor/address/probe.h"
-#include "supervisor/address/timely.h"
 
 int announce_open(const struct cidr *c)
 {
@@ -51,8 +51,8 @@ static int send_arp(int fd, const struct cidr *c, const struct net_interface *li
 /* Sends an unsolicited IPv6 neighbor advertisement. Its source is the address itself, because the
  * link-local one is unusable for a second after the interface comes up. The kernel fills in the
  * checksum. */
-static int send_advertisement(int fd, const struct cidr *c, const struct net_interface *link, bool is_router,
-                              uint64_t by)
+static int send_advertisement(int fd, const struct cidr *c, const struct net_interface *link,
+                              bool is_router, uint64_t by)
 {
     struct {
         struct nd_neighbor_advert head;
@@ -87,7 +87,8 @@ static int send_advertisement(int fd, const struct cidr *c, const struct net_int
     return send_before_deadline(fd, &message, by);
 }
 
-int announce(int fd, const struct cidr *c, const struct net_interface *link, bool is_router, uint64_t by)
+int announce(int fd, const struct cidr *c, const struct net_interface *link, bool is_router,
+             uint64_t by)
 {
     if (!link->is_ethernet) {
         return 0;

@@ -11,7 +11,9 @@
 int announce_open(const struct cidr *c);
 
 /* Announces to the neighbors that the interface has the address, unless the deadline `by` has
- * passed. `is_router` says that the interface forwards IPv6. Returns as send_before_deadline() does. */
-int announce(int fd, const struct cidr *c, const struct net_interface *link, bool is_router, uint64_t by);
+ * passed. `is_router` says that the interface forwards IPv6. Returns as send_before_deadline()
+ * does. */
+int announce(int fd, const struct cidr *c, const struct net_interface *link, bool is_router,
+             uint64_t by);
 
 #endif

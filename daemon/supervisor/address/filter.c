@@ -237,7 +237,8 @@ static int attach_to_all(const struct filter *f, uint32_t own, enum action how, 
         for (uint32_t i = 0; code == 0 && i < all.count; i++) {
             const struct sending_interface *to = &all.items[i];
 
-            code = needs_filter(f, to, own) && (d == EGRESS || to->is_up) ? attach(f, to, d, how) : 0;
+            code =
+                needs_filter(f, to, own) && (d == EGRESS || to->is_up) ? attach(f, to, d, how) : 0;
             if (code == -EINVAL && d == EGRESS && !needs_egress(f, to, own)) {
                 has_gap |= to->is_up;
                 code = 0;

@@ -1,9 +1,11 @@
-/* filter.h - a BPF program on tc's egress hook, with which the kernel silences an address at a deadline.
+/* filter.h - a BPF program on tc's egress hook, with which the kernel silences an address at a
+ * deadline.
  *
- * It drops IP, ARP and neighbour discovery from the address, but only between two times. So it needs no
- * process, and does nothing if it is forgotten. Linux answers for an address on each interface, so each
- * one gets the filter. If an interface in another subnet cannot take it, a second program on the ingress
- * of each interface drops the packets to the address. The functions return 0 or the error. Threads: one. */
+ * It drops IP, ARP and neighbour discovery from the address, but only between two times. So it
+ * needs no process, and does nothing if it is forgotten. Linux answers for an address on each
+ * interface, so each one gets the filter. If an interface in another subnet cannot take it, a
+ * second program on the ingress of each interface drops the packets to the address. The functions
+ * return 0 or the error. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_ADDRESS_FILTER_H
 #define RAFTD_SUPERVISOR_ADDRESS_FILTER_H
 

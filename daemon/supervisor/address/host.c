@@ -1,5 +1,5 @@
 #include "supervisor/address/host.h"
-#include "supervisor/address/borrowed.h"
+#include "supervisor/address/keepalived_address.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -32,7 +32,7 @@ bool host_ipv6_has(const struct net_interface *link, const char *name)
 int host_set_exit_status(int code, struct ctl_error *e)
 {
     const bool is_transient = code == -ENOMEM || code == -ENOBUFS || code == -ENFILE ||
-                          code == -EMFILE || code == -ENODEV || code == -EINTR;
+                              code == -EMFILE || code == -ENODEV || code == -EINTR;
 
     e->status = is_transient ? SUPERVISOR_LOST : SUPERVISOR_FAILED;
     return e->code;
@@ -75,7 +75,8 @@ static int find_link(const struct cidr *c, const char *interface, struct net_int
                         s->subnet_on ? "several interfaces have" : "no interface has",
                         cidr_text(c).text);
     }
-    code = netlink_get_link(s->subnet_on && !s->is_ambiguous ? s->subnet_on : s->found_on, NULL, link);
+    code =
+        netlink_get_link(s->subnet_on && !s->is_ambiguous ? s->subnet_on : s->found_on, NULL, link);
     return code ? refuse_socket(code, e) : 0;
 }
 
@@ -87,7 +88,8 @@ static int refuse_address(const struct cidr *c, struct ctl_error *e)
         cidr_text(c).text, c->prefix);
 }
 
-int host_find_interface(const char *interface, struct cidr *c, struct net_interface *link, struct ctl_error *e)
+int host_find_interface(const char *interface, struct cidr *c, struct net_interface *link,
+                        struct ctl_error *e)
 {
     struct address_scan s = {0};
     struct net_interface other = {0};
@@ -122,7 +124,8 @@ int host_find_interface(const char *interface, struct cidr *c, struct net_interf
     return 0;
 }
 
-bool host_has_keepalived_address(const char *interface, const struct cidr *c, struct net_interface *link)
+bool host_has_keepalived_address(const char *interface, const struct cidr *c,
+                                 struct net_interface *link)
 {
     static struct ctl_error ignored; /* too large for the stack */
     struct address_scan s = {0};

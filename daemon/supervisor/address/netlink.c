@@ -11,7 +11,7 @@
 #include <linux/rtnetlink.h>
 
 #include "base/mem.h"
-#include "supervisor/address/timely.h"
+#include "supervisor/address/deadline_send.h"
 #include "supervisor/rules/lifetime.h"
 
 enum {
@@ -49,7 +49,9 @@ static int exchange(const struct mnl_socket *s, struct request *r)
     struct iovec all = {r->bytes, r->head.nlmsg_len};
     const struct msghdr message = {.msg_iov = &all, .msg_iovlen = 1};
     int fd = mnl_socket_get_fd(s), state = MNL_CB_OK;
-    int code = r->by ? send_before_deadline(fd, &message, r->by) : sendmsg(fd, &message, 0) < 0 ? -errno : 0;
+    int code = r->by                          ? send_before_deadline(fd, &message, r->by)
+               : sendmsg(fd, &message, 0) < 0 ? -errno
+                                              : 0;
 
     while (code == 0 && state == MNL_CB_OK) {
         ssize_t size = mnl_socket_recvfrom(s, answer, sizeof answer);
@@ -99,8 +101,8 @@ static int parse_link(const struct nlmsghdr *m, void *arg)
     struct net_interface *out = arg;
 
     *out = (struct net_interface){.index = (uint32_t)info->ifi_index,
-                         .is_up = info->ifi_flags & IFF_UP,
-                         .has_carrier = info->ifi_flags & IFF_RUNNING};
+                                  .is_up = info->ifi_flags & IFF_UP,
+                                  .has_carrier = info->ifi_flags & IFF_RUNNING};
     (void)snprintf(out->name, sizeof out->name, "%s", name ? name : "");
     if (changes) {
         memcpy(&out->carrier_changes, changes, sizeof out->carrier_changes);
@@ -136,8 +138,8 @@ static int parse_sending_interface(const struct nlmsghdr *m, void *arg)
     if ((uint32_t)info->ifi_index == all->own ||
         (!(info->ifi_flags & IFF_LOOPBACK) && !attribute(m, sizeof *info, IFLA_MASTER, 1))) {
         all->items = mem_grow(all->items, all->count, &all->capacity, sizeof *all->items);
-        all->items[all->count++] =
-            (struct sending_interface){.index = (uint32_t)info->ifi_index, .is_up = info->ifi_flags & IFF_UP};
+        all->items[all->count++] = (struct sending_interface){.index = (uint32_t)info->ifi_index,
+                                                              .is_up = info->ifi_flags & IFF_UP};
     }
     return MNL_CB_OK;
 }
@@ -374,7 +376,7 @@ int netlink_may_change(void)
  * deprecated, so that other programs do not choose it as their source. It gets no route, because a
  * kernel may give its lifetime to the host's own route to that subnet. */
 int netlink_put_address(const struct cidr *c, const char *label, uint32_t index, uint32_t seconds,
-                bool replaces, uint64_t by)
+                        bool replaces, uint64_t by)
 {
     const struct ifa_cacheinfo times = {.ifa_valid = seconds,
                                         .ifa_prefered = c->family == AF_INET ? seconds : 0};

@@ -1,7 +1,7 @@
 /* netlink.h - the interfaces and addresses of this host (rtnetlink(7)).
  *
  * Each call has a socket of its own, so it also works in the guardian. Each returns 0 or -errno.
- * `by` is a deadline as in timely.h, with -ETIME. Threads: one. */
+ * `by` is a deadline as in deadline_send.h, with -ETIME. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_ADDRESS_NETLINK_H
 #define RAFTD_SUPERVISOR_ADDRESS_NETLINK_H
 
@@ -33,8 +33,9 @@ struct
 };
 
 struct interface_list {
-    uint32_t own;         /* the index of an interface that is listed in any case */
-    struct sending_interface *items; /* the caller frees these, also after an error. There may be duplicates */
+    uint32_t own; /* the index of an interface that is listed in any case */
+    struct sending_interface
+        *items; /* the caller frees these, also after an error. There may be duplicates */
     uint32_t count, capacity;
 };
 
@@ -59,7 +60,7 @@ int netlink_put_filter(struct filter_place at, int program, bool replaces);
 int netlink_may_put_filter(struct filter_place at);
 void netlink_remove_filter(struct filter_place at);
 
-struct address_scan {         /* how this host's addresses relate to one address and one interface */
+struct address_scan {   /* how this host's addresses relate to one address and one interface */
     uint32_t found_on;  /* an interface that has the address; or 0 */
     uint32_t found_s;   /* the address's remaining lifetime; UINT32_MAX if it is permanent */
     uint32_t subnet_on; /* the interface with the smallest subnet that contains the address; or 0 */
@@ -80,13 +81,14 @@ int netlink_may_change(void); /* only tests; -EPERM if CAP_NET_ADMIN is missing 
 /* Adds the address to the interface with a lifetime of `seconds`, or restarts its lifetime. Returns
  * -EEXIST if the interface has the address and `replaces` is false. `label` may be "". */
 int netlink_put_address(const struct cidr *c, const char *label, uint32_t index, uint32_t seconds,
-                bool replaces, uint64_t by);
-/* These remove the address, and return 0 also if it was not there. netlink_remove_exact() removes it
- * only with the given prefix length, and netlink_remove() also as /32 (source.h). */
+                        bool replaces, uint64_t by);
+/* These remove the address, and return 0 also if it was not there. netlink_remove_exact()
+ * removes it only with the given prefix length, and netlink_remove() also as /32 (source.h). */
 int netlink_remove_exact(const struct cidr *c, uint32_t index);
 int netlink_remove(const struct cidr *c, uint32_t index);
-/* Adds a route to the address's subnet, for when netlink_put_address() has added none. An IPv6 route
- * expires after `seconds`. An IPv4 route has the source `from`, and ends with that address. */
+/* Adds a route to the address's subnet, for when netlink_put_address() has added none. An IPv6
+ * route expires after `seconds`. An IPv4 route has the source `from`, and ends with that
+ * address. */
 int netlink_put_route(const struct cidr *c, const struct cidr *from, uint32_t index,
                       uint32_t seconds);
 void netlink_remove_route(const struct cidr *c, uint32_t index); /* IPv4 */

@@ -182,10 +182,11 @@ static void finish_ipv6(struct probe_frame *f, uint16_t body_size)
 static struct probe_frame probe_of(const struct cidr *c, const struct net_interface *link)
 {
     if (c->family == AF_INET) {
-        return (struct probe_frame){{probe_arp(c, link)}, sizeof(struct ether_arp), ETH_P_ARP, broadcast};
+        return (struct probe_frame){
+            {probe_arp(c, link)}, sizeof(struct ether_arp), ETH_P_ARP, broadcast};
     }
     struct probe_frame f = {.packet.advert.head.ip.ip6_dst.s6_addr = {0xff, 0x02, [11] = 1, 0xff},
-                      .all = {{0x33, 0x33}}};
+                            .all = {{0x33, 0x33}}};
     struct solicitation *s = &f.packet.advert.head;
 
     s->ip.ip6_hlim = 255;
@@ -230,7 +231,8 @@ static struct probe_frame ping_of(const struct cidr *c, const struct cidr *own)
     return f;
 }
 
-static void send_to(int fd, const struct probe_frame *f, const struct net_interface *link, const uint8_t *mac)
+static void send_to(int fd, const struct probe_frame *f, const struct net_interface *link,
+                    const uint8_t *mac)
 {
     struct sockaddr_ll to = {.sll_family = AF_PACKET,
                              .sll_protocol = htons(f->protocol),
@@ -243,7 +245,8 @@ static void send_to(int fd, const struct probe_frame *f, const struct net_interf
 
 /* Sends one round of probes: a broadcast, and the unicast probes and pings that `h` asks for. A
  * decoy goes to this host's own MAC, so a switch forwards it to no port. */
-void probe_send(int fd, const struct cidr *c, const struct net_interface *link, const struct probe_round *h)
+void probe_send(int fd, const struct cidr *c, const struct net_interface *link,
+                const struct probe_round *h)
 {
     struct probe_frame f = probe_of(c, link);
     struct address_scan s = {0};
@@ -281,8 +284,9 @@ static bool is_own(const struct ifaddrs *interfaces, const uint8_t *mac)
  * one, because a switch may send the reply from its own MAC. */
 static struct probe_answer answer_of(const union packet *p, const struct sockaddr_ll *from)
 {
-    struct probe_answer a = {
-        .address.family = AF_INET, .index = (uint32_t)from->sll_ifindex, .reply = PROBE_REPLY_PROOF};
+    struct probe_answer a = {.address.family = AF_INET,
+                             .index = (uint32_t)from->sll_ifindex,
+                             .reply = PROBE_REPLY_PROOF};
     const void *address = &p->ping4.ip.saddr, *mac = from->sll_addr;
 
     if (from->sll_protocol == htons(ETH_P_ARP)) {

@@ -1,8 +1,8 @@
 /* probe.h - asks whether another host has an address: by an ARP probe (RFC 5227), or a neighbour
  * solicitation without a source address (RFC 4862). Neither changes a neighbour's cache.
  *
- * One packet socket serves all addresses of a lock, because each one delays the end of the process by
- * milliseconds. Threads: one. */
+ * One packet socket serves all addresses of a lock, because each one delays the end of the
+ * process by milliseconds. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_ADDRESS_PROBE_H
 #define RAFTD_SUPERVISOR_ADDRESS_PROBE_H
 
@@ -10,7 +10,7 @@
 
 #include "client/options.h"
 #include "supervisor/address/netlink.h"
-#include "supervisor/rules/hearing.h"
+#include "supervisor/rules/probe_round.h"
 
 struct probe_answer {
     struct cidr address;
@@ -31,7 +31,8 @@ int probe_filter_addresses(int fd, const struct cidr *addresses, uint32_t count)
 void probe_listen(int fd, uint32_t index);
 /* Sends one round of probes for the address. Errors are ignored, because a probe that cannot be
  * sent is like one that is lost. */
-void probe_send(int fd, const struct cidr *c, const struct net_interface *link, const struct probe_round *h);
+void probe_send(int fd, const struct cidr *c, const struct net_interface *link,
+                const struct probe_round *h);
 /* Passes each received reply to the callback, without blocking. */
 void probe_receive(int fd, void (*take)(void *arg, const struct probe_answer *answer), void *arg);
 

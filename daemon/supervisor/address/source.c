@@ -51,5 +51,6 @@ int source_route(struct source_selection *s, const struct cidr *c, uint32_t inde
         netlink_remove_route(&old, index);
     }
     s->route_prefix = wanted.prefix;
-    return wanted.prefix ? netlink_put_route(&wanted, s->has_own_address ? &s->own : c, index, 0) : 0;
+    return wanted.prefix ? netlink_put_route(&wanted, s->has_own_address ? &s->own : c, index, 0)
+                         : 0;
 }

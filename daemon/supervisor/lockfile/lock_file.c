@@ -13,7 +13,7 @@
 #include "base/typed.h"
 #include "client/command.h"
 #include "config/config.h"
-#include "supervisor/lockfile/foreign_keys.h"
+#include "supervisor/lockfile/keepalived_keywords.h"
 
 #define EXAMPLE                                                                                    \
     ", with lines such as:\n  address = 10.0.0.101/24\n  unit = var-lib-redis.mount\n"             \
@@ -40,7 +40,7 @@ static int fail_to_read(const char *path, int error, struct ctl_error *e)
  * path, and otherwise 0. A directory with the sticky bit, such as /tmp, is safe, because other
  * users cannot replace a file in it. */
 static int check_permissions(const char *path, const char *part, const struct stat *st,
-                        struct ctl_error *e)
+                             struct ctl_error *e)
 {
     const bool is_own = st->st_uid == 0 || st->st_uid == geteuid();
     const bool is_sticky = S_ISDIR(st->st_mode) && st->st_mode & S_ISVTX;
@@ -71,7 +71,8 @@ static int check_path(const char *path, struct ctl_error *e)
     (void)snprintf(whole, sizeof whole, "%s%s%s", target, *target ? "/" : "", path);
     for (size_t start = 0, end = 1, links = 0; start < end;) {
         (void)snprintf(part, sizeof part, "%.*s", (int)end, whole);
-        if (lstat(part, &st) ? fail_to_read(path, errno, e) : check_permissions(path, part, &st, e)) {
+        if (lstat(part, &st) ? fail_to_read(path, errno, e)
+                             : check_permissions(path, part, &st, e)) {
             return e->code;
         }
         const ssize_t size = readlink(part, target, sizeof target);
@@ -147,7 +148,7 @@ static char *join_names(struct buf *address, char **rest)
 }
 
 static int parse_list(struct invocation *inv, enum option_id id, char *list, uint32_t line,
-                     struct ctl_error *e)
+                      struct ctl_error *e)
 {
     const char *lookalike = text_find_lookalike(list, strlen(list));
 
@@ -222,7 +223,8 @@ static int read_keys(const char *path, struct invocation *inv, struct ctl_error 
             names[count++] = ctl_options[*o].name;
         }
     }
-    config_read_keys(path, &(struct config_keys){"lock", names, parse_key, &r, keepalived_keyword_advice},
+    config_read_keys(path,
+                     &(struct config_keys){"lock", names, parse_key, &r, keepalived_keyword_advice},
                      &errors);
     const int first = (int)strcspn(buf_str(&errors), "\n");
     const int code = first ? ctl_fail(e, -RD_EINVALID, "%.*s", first, buf_str(&errors)) : 0;

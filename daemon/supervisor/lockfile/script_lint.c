@@ -95,7 +95,8 @@ static bool is_narrowed(const struct script_step *s, uint32_t from)
 
 static bool pgrep_finds(const struct script_step *s, const char *line)
 {
-    const uint32_t from = index_after_program(s, "pgrep") ? index_after_program(s, "pgrep") : index_after_program(s, "pkill");
+    const uint32_t from = index_after_program(s, "pgrep") ? index_after_program(s, "pgrep")
+                                                          : index_after_program(s, "pkill");
 
     return from && has_option(s, from, 'f', "--full") && !is_narrowed(s, from) &&
            pattern_matches(s, from, line);
@@ -119,7 +120,8 @@ static bool lists_command_lines(const struct script_step *s)
 
 static bool stops_keepalived(const struct script_step *s)
 {
-    const bool kills = (index_after_program(s, "killall") || index_after_program(s, "pkill")) && !index_after_program(s, "-0");
+    const bool kills = (index_after_program(s, "killall") || index_after_program(s, "pkill")) &&
+                       !index_after_program(s, "-0");
 
     return (index_after_program(s, "keepalived") || index_after_program(s, "keepalived.service")) &&
            (kills || index_after_program(s, "stop"));
@@ -143,7 +145,8 @@ struct ps_pipeline {
 
 static uint32_t after_grep(const struct script_step *s)
 {
-    return index_after_program(s, "grep") ? index_after_program(s, "grep") : index_after_program(s, "egrep");
+    return index_after_program(s, "grep") ? index_after_program(s, "grep")
+                                          : index_after_program(s, "egrep");
 }
 
 /* Follows the process with the command line `line` through the next command of a ps pipeline.
@@ -173,8 +176,8 @@ static void put_words(const struct script_step *s, struct buf *line)
     }
 }
 
-static void report(const struct lint_context *x, const char *place, const char *fault, const char *found,
-                   const char *advice)
+static void report(const struct lint_context *x, const char *place, const char *fault,
+                   const char *found, const char *advice)
 {
     struct lint_finding *f = x->finding;
 

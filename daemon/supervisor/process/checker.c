@@ -39,13 +39,13 @@ struct checker {
     struct check_plan plan;
     int children;     /* a signalfd for SIGCHLD */
     bool has_message; /* raftctl has sent a pid since the last check began: see enum checker_mode */
-    uint64_t move_began;     /* as in a report */
-    bool has_printed_failure;               /* a line on stderr says that the check does not pass */
+    uint64_t move_began;          /* as in a report */
+    bool has_printed_failure;     /* a line on stderr says that the check does not pass */
     struct check_result reported; /* the last result that a standby's checker has reported */
-    struct retry report_again;     /* when a different reason may be reported next */
+    struct retry report_again;    /* when a different reason may be reported next */
     struct family family;
     struct runner shell;
-    struct leftovers named;             /* the processes that the last warnings have named */
+    struct leftovers named;               /* the processes that the last warnings have named */
     uint64_t remind_at[LEFTOVER_CLASSES]; /* when to warn of the same process again */
 };
 
@@ -193,7 +193,8 @@ static void report_failure(const struct checker *c, const struct check_result *o
     report(&r);
 }
 
-static void print_progress(struct checker *c, enum check_plan_status status, const struct check_result *o)
+static void print_progress(struct checker *c, enum check_plan_status status,
+                           const struct check_result *o)
 {
     const struct checker_task *t = &c->task;
     bool is_first = status == CHECK_STILL_STARTING && !c->has_printed_failure;

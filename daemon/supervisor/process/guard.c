@@ -29,7 +29,12 @@ enum { POLL_MS_MAX = 250, SETTLE_MS = 200 };
 
 #define GUARDIAN_NAME "exec-guard"
 
-enum guard_command_kind { GUARD_COMMAND_RENEW, GUARD_COMMAND_STOP, GUARD_COMMAND_SIGNAL, GUARD_COMMAND_GRACE };
+enum guard_command_kind {
+    GUARD_COMMAND_RENEW,
+    GUARD_COMMAND_STOP,
+    GUARD_COMMAND_SIGNAL,
+    GUARD_COMMAND_GRACE
+};
 
 struct guard_command {
     enum guard_command_kind kind;
@@ -63,7 +68,8 @@ void guard_stop(const struct guard *g)
 
 void guard_signal(const struct guard *g, int number, bool to_group)
 {
-    send_command(g, &(struct guard_command){.kind = GUARD_COMMAND_SIGNAL, .number = number, .to_group = to_group});
+    send_command(g, &(struct guard_command){
+                        .kind = GUARD_COMMAND_SIGNAL, .number = number, .to_group = to_group});
 }
 
 int guard_next(const struct guard *g, struct guard_report *out)
@@ -94,24 +100,24 @@ void guard_end(struct guard *g)
 /* ---- The guardian ---- */
 
 struct guardian {
-    int socket;   /* the socket to raftctl */
-    int timer;    /* a timerfd */
-    int children; /* a signalfd for SIGCHLD */
-    int kill_sockets[2];  /* see kill_group_on_exit(); zeros if there is none */
-    pid_t leader; /* the program's pid, and its process group if it has one */
+    int socket;          /* the socket to raftctl */
+    int timer;           /* a timerfd */
+    int children;        /* a signalfd for SIGCHLD */
+    int kill_sockets[2]; /* see kill_group_on_exit(); zeros if there is none */
+    pid_t leader;        /* the program's pid, and its process group if it has one */
     pid_t raftctls_group;
     int raftctls_nice;
     uint64_t grace_ms;
     struct guard_times times;
     uint64_t stopped_at; /* when SIGTERM was sent; 0 if not yet */
-    bool is_orphaned;          /* raftctl has ended */
+    bool is_orphaned;    /* raftctl has ended */
     bool killing;        /* SIGKILL was sent */
     bool ended;          /* the program itself has ended, and is not reaped */
     int status;          /* its exit status, if it has ended */
     int signal;          /* the signal that has ended it; 0 if none */
     uint64_t ended_at;
     bool is_job;                 /* as in struct spawn */
-    bool was_asked_to_end;        /* a SIGTERM was forwarded */
+    bool was_asked_to_end;       /* a SIGTERM was forwarded */
     bool is_finished;            /* GUARD_ENDED was reported */
     struct family_names awaited; /* as in the last GUARD_WAITING */
     bool has_watchdog;
@@ -151,8 +157,8 @@ static void set_watchdog(const struct guardian *g)
 }
 
 /* Starts a timer that kills the guardian at die_at. SIGKILL also ends a guardian that waits for a
- * page, and its end kills the program (kill_group_on_exit()). This is only a fallback, because a dead
- * guardian cannot kill the processes outside the program's group. */
+ * page, and its end kills the program (kill_group_on_exit()). This is only a fallback, because a
+ * dead guardian cannot kill the processes outside the program's group. */
 static void start_watchdog(struct guardian *g)
 {
     struct sigevent death = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
@@ -407,7 +413,8 @@ static void set_up_guardian(struct guardian *g, pid_t parent)
  * pipes see the end of its output. */
 static void close_others(const struct guardian *g)
 {
-    const int own[] = {g->socket, g->timer, g->children, g->family.fd, g->kill_sockets[0], g->kill_sockets[1]};
+    const int own[] = {g->socket,    g->timer,           g->children,
+                       g->family.fd, g->kill_sockets[0], g->kill_sockets[1]};
     const size_t count = sizeof own / sizeof own[0];
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     int fd = STDIN_FILENO, last = 0;

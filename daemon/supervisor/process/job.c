@@ -134,10 +134,12 @@ void job_turn(struct job *j, uint64_t now)
         take_report(j, &r, now);
     }
     if (!j->gone && (code < 0 || j->guardian_died)) {
-        j->has_expired |= !j->guardian_died && now >= j->kill_by; /* the guardian's timer has killed it */
+        j->has_expired |=
+            !j->guardian_died && now >= j->kill_by; /* the guardian's timer has killed it */
         kill_all(j);
     } else if (!j->gone && now >= j->kill_by) {
-        j->has_expired = true; /* the guardian is stopped or gets no CPU time, so it cannot report */
+        j->has_expired =
+            true; /* the guardian is stopped or gets no CPU time, so it cannot report */
         (void)kill(j->guard.pid, SIGKILL);
     }
 }

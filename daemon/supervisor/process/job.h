@@ -22,14 +22,14 @@ struct job {
     struct family_names leftovers; /* stopped after the program had exited by itself with 0 */
     bool killing;                  /* SIGKILL was sent */
     bool is_idle;                  /* exec-idle replaces the program, and dies with the guardian */
-    bool guardian_died;                 /* the guardian died before it had finished, or was killed */
+    bool guardian_died;            /* the guardian died before it had finished, or was killed */
 
     bool gone; /* no process of the program is left. The fields below say how it ended */
     int status;
-    int signal;  /* the signal that ended the program; 0 if none */
-    int start_errno; /* the errno if the program could not be started; or 0 */
-    int exec_errno; /* the errno if the program could not be executed; or 0 */
-    bool late;   /* the program was not executed, because its time was over */
+    int signal;       /* the signal that ended the program; 0 if none */
+    int start_errno;  /* the errno if the program could not be started; or 0 */
+    int exec_errno;   /* the errno if the program could not be executed; or 0 */
+    bool late;        /* the program was not executed, because its time was over */
     bool has_expired; /* the guardian got no renewal in time, or did not act in time */
 };
 

@@ -55,8 +55,8 @@ static void spare(struct family *f, pid_t pid)
 
 /* Decides whether a leftover process is kept, or killed as a subshell or as one of too many with
  * its name. `earlier` is the number of processes that were spared before this check. */
-static enum leftover_class classify_leftover(const struct family *f, uint32_t earlier, const struct process *p,
-                                  bool is_in_group)
+static enum leftover_class classify_leftover(const struct family *f, uint32_t earlier,
+                                             const struct process *p, bool is_in_group)
 {
     uint32_t namesakes = 0;
 

@@ -17,7 +17,8 @@ struct resource_context { /* what the resources and the connection to raftd shar
     const struct supervisor *supervisor;
     const struct ctl *ctl;
     const struct invocation *inv;
-    const char *enclosing_locks; /* the inherited RAFTD_HELD: "CLUSTER:FENCE," for each enclosing lock */
+    const char
+        *enclosing_locks; /* the inherited RAFTD_HELD: "CLUSTER:FENCE," for each enclosing lock */
     struct spawn spawn;   /* the settings for child processes, without a program */
     struct relay relay;
     struct guard queue_guard; /* the guardian until the program starts */

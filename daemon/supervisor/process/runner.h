@@ -82,7 +82,8 @@ bool runner_step(struct runner *r);
 void runner_finish(struct runner *r);
 void runner_run(struct runner *r, const struct runner_task *task); /* blocks from start to finish */
 
-void runner_shorten_limit(struct runner *r, uint64_t ms); /* shortens the remaining time to at most `ms` */
+void runner_shorten_limit(struct runner *r,
+                          uint64_t ms); /* shortens the remaining time to at most `ms` */
 
 /* These return the time (UINT64_MAX for never) and the descriptors that make the next runner_step()
  * due. */

@@ -17,8 +17,8 @@ struct subprocess {
     int socket;
 };
 
-/* Forks a subprocess that calls `run` with all signals blocked. `run` calls spawn_set_title() when it
- * has copied what it needs. Returns 0, or -errno. */
+/* Forks a subprocess that calls `run` with all signals blocked. `run` calls spawn_set_title()
+ * when it has copied what it needs. Returns 0, or -errno. */
 int subprocess_start(struct subprocess *a, void (*run)(void *arg), void *arg);
 void subprocess_send(const struct subprocess *a, const void *message,
                      size_t size); /* never waits */
@@ -26,6 +26,6 @@ void subprocess_send(const struct subprocess *a, const void *message,
  * none now, or -EPIPE if the subprocess has ended. */
 int subprocess_next(const struct subprocess *a, void *message, size_t size);
 void subprocess_ask_to_exit(const struct subprocess *a); /* asks it to finish its work and exit */
-void subprocess_end(struct subprocess *a);           /* kills and reaps it, if there is one */
+void subprocess_end(struct subprocess *a);               /* kills and reaps it, if there is one */
 
 #endif

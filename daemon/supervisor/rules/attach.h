@@ -1,5 +1,5 @@
-/* attach.h - when the script of --attach is called, and what its answers mean. The rules A1 to A12 are
- * in docs/design/supervisor.md.
+/* attach.h - when the script of --attach is called, and what its answers mean. The rules A1 to A12
+ * are in docs/design/supervisor.md.
  *
  * One call runs at a time. Pure: all times are arguments. Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_RULES_ATTACH_H
@@ -36,7 +36,7 @@ struct attach { /* read-only for callers; attach_set_rules() changes `rules` */
     struct attach_rules rules;
     struct attach_facts facts;
     bool holds;
-    bool is_here;             /* the provider's last answer, possibly from the cache file */
+    bool is_here;                /* the provider's last answer, possibly from the cache file */
     bool has_asked, is_answered; /* a `where` call has ended; the last such call was answered */
     bool is_move_next;
     enum attach_call call; /* the running call */

@@ -1,8 +1,8 @@
 /* check_plan.h - when a program is checked, and what a result means.
  *
- * Checks do not overlap. The interval counts from the start of one to the start of the next. While the
- * program starts, failures do not count and checks are more frequent, because a step-down waits for
- * the first success. The start ends with that success, or after the start period.
+ * Checks do not overlap. The interval counts from the start of one to the start of the next. While
+ * the program starts, failures do not count and checks are more frequent, because a step-down waits
+ * for the first success. The start ends with that success, or after the start period.
  *
  * Pure: all times are arguments. Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_RULES_CHECK_PLAN_H

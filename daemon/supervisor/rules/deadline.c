@@ -46,7 +46,8 @@ void deadline_skip_answer(struct deadline *d)
 
 void deadline_keep_alive(struct deadline *d, uint64_t remaining_ms, uint64_t now)
 {
-    uint64_t at = d->asked_at + ttl_renewal_interval_ms(remaining_ms, d->is_short) / (d->renews_twice_as_often ? 2 : 1);
+    uint64_t at = d->asked_at + ttl_renewal_interval_ms(remaining_ms, d->is_short) /
+                                    (d->renews_twice_as_often ? 2 : 1);
     uint64_t earliest = now + DEADLINE_PACE_MS;
 
     deadline_ask_by(d, mono_later(at, earliest));
@@ -63,7 +64,7 @@ static void extend_claim(struct deadline *d, uint64_t remaining_ms)
 }
 
 static enum deadline_decision begin_claim(struct deadline *d, const struct deadline_answer *a,
-                                   uint64_t now)
+                                          uint64_t now)
 {
     d->longest_ms = d->ends_at = 0;
     extend_claim(d, a->remaining_ms);
@@ -79,7 +80,7 @@ static enum deadline_decision begin_claim(struct deadline *d, const struct deadl
 }
 
 enum deadline_decision deadline_answered(struct deadline *d, const struct deadline_answer *a,
-                                        uint64_t now)
+                                         uint64_t now)
 {
     bool leads = a->is_leader && a->fence != 0;
 

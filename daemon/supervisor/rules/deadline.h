@@ -29,26 +29,26 @@ struct deadline_answer {
 };
 
 enum deadline_decision {
-    DEADLINE_NONE,    /* this node does not lead, or the rest of its lease is too short to start */
-    DEADLINE_BEGINS,  /* the program may start */
+    DEADLINE_NONE,   /* this node does not lead, or the rest of its lease is too short to start */
+    DEADLINE_BEGINS, /* the program may start */
     DEADLINE_CONTINUES, /* the program may continue */
-    DEADLINE_LOST,    /* the program has to stop, and must not start again. Final */
+    DEADLINE_LOST,      /* the program has to stop, and must not start again. Final */
 };
 
 struct deadline {
-    uint64_t grace_ms;   /* the time that the program may take to stop */
-    uint64_t min_claim_ms;   /* the program starts only if at least this much of the claim is left */
-    uint64_t fence;      /* the fencing token of the current claim; 0 if there is none */
-    uint64_t longest_ms; /* the longest claim with this fencing token */
-    uint64_t ends_at;    /* end of the claims: the program must not run after it */
+    uint64_t grace_ms;     /* the time that the program may take to stop */
+    uint64_t min_claim_ms; /* the program starts only if at least this much of the claim is left */
+    uint64_t fence;        /* the fencing token of the current claim; 0 if there is none */
+    uint64_t longest_ms;   /* the longest claim with this fencing token */
+    uint64_t ends_at;      /* end of the claims: the program must not run after it */
     uint64_t asked_at;
     uint64_t ask_at; /* time of the next request; UINT64_MAX until deadline_ask_now() */
     /* How long raftctl was stalled: [0] since the last request, [1] between the last two
      * requests */
     uint64_t stalled_ms[2];
-    bool is_short;   /* the claim has the timing of a short TTL */
+    bool is_short;              /* the claim has the timing of a short TTL */
     bool renews_twice_as_often; /* renew twice as often */
-    bool open;       /* a request is not answered yet */
+    bool open;                  /* a request is not answered yet */
     bool lost;
 };
 
@@ -64,7 +64,7 @@ void deadline_ask_by(struct deadline *d, uint64_t at); /* keeps an earlier sched
 
 void deadline_asked(struct deadline *d, uint64_t now);
 enum deadline_decision deadline_answered(struct deadline *d, const struct deadline_answer *a,
-                                        uint64_t now);
+                                         uint64_t now);
 /* Ends the pending request without taking a claim from it, and schedules the next request at
  * once. */
 void deadline_skip_answer(struct deadline *d);

@@ -43,13 +43,14 @@ enum query_type {
 struct query {
     enum query_type type;
     uint64_t lease, ttl_ms;
-    uint64_t only_if_revision; /* remove the lease only if its key has this revision; 0: in any case */
-    uint32_t linger_ms;  /* how long a resource can remain after all processes have ended */
-    bool binds_to_cgroup;    /* raftd may end the lease when raftctl's control group is empty */
-    bool runs;           /* all resources are ready */
-    bool has_paused;     /* a holder has left its units and its check to the operator */
-    bool stops;          /* a holder is stopping its resources */
-    bool is_failing;     /* a failing holder keeps the lock as the last resort */
+    uint64_t
+        only_if_revision; /* remove the lease only if its key has this revision; 0: in any case */
+    uint32_t linger_ms;   /* how long a resource can remain after all processes have ended */
+    bool binds_to_cgroup; /* raftd may end the lease when raftctl's control group is empty */
+    bool runs;            /* all resources are ready */
+    bool has_paused;      /* a holder has left its units and its check to the operator */
+    bool stops;           /* a holder is stopping its resources */
+    bool is_failing;      /* a failing holder keeps the lock as the last resort */
     bool has_failed, has_failed_check; /* why a holder is stopping */
     enum ending ending;
     bool was_killed; /* a planned stop needed SIGKILL */
@@ -77,7 +78,7 @@ struct query_answer { /* raftd's response to a query, or a message of a stream *
     bool is_awaited;        /* a step-down waits until the resources are ready */
     bool is_evicted;        /* the lease is no longer renewed, but has not expired yet */
     bool is_drained, has_better_candidate, is_preferred; /* see "Notes" in proto/PROTOCOL.md */
-    bool is_last_resort;                       /* no other host would be a better holder */
+    bool is_last_resort; /* no other host would be a better holder */
     uint64_t failures;
     uint64_t attach_timeouts; /* consecutive earlier holders whose attach has timed out */
     uint64_t choice; /* identifies the last planned move that chose this standby; 0 if none */
@@ -87,11 +88,11 @@ struct query_answer { /* raftd's response to a query, or a message of a stream *
 };
 
 struct trouble {
-    int code;         /* a negative error code; 0 if there is no error */
-    int status;       /* the exit status; 0 for the default */
-    bool is_transient;    /* the error is transient, so a retry may succeed */
-    bool is_routine;  /* nothing was lost, so users are not shown the code */
-    const char *text; /* may be NULL */
+    int code;          /* a negative error code; 0 if there is no error */
+    int status;        /* the exit status; 0 for the default */
+    bool is_transient; /* the error is transient, so a retry may succeed */
+    bool is_routine;   /* nothing was lost, so users are not shown the code */
+    const char *text;  /* may be NULL */
     /* If `text` may quote a script, a file or a process, this is a constant that raftd shows to
      * unprivileged users instead. NULL if `text` is public. */
     const char *public_reason;
@@ -105,13 +106,13 @@ enum fitness_status { FITNESS_FIT, FITNESS_UNKNOWN, FITNESS_UNFIT };
 
 struct fitness {
     enum fitness_status status;
-    const char *why;        /* NULL unless the host is FITNESS_UNFIT */
+    const char *why;           /* NULL unless the host is FITNESS_UNFIT */
     const char *public_reason; /* as in struct trouble */
 };
 
 struct reloaded_settings {
     uint64_t grace_ms, check_age_ms; /* as in struct supervisor_settings */
-    bool consults, has_ready;    /* as in struct supervisor_settings */
+    bool consults, has_ready;        /* as in struct supervisor_settings */
     bool has_new_value;
     uint64_t planned_grace_ms; /* as in struct supervisor_settings */
     bool follows_leader;       /* as in struct supervisor_settings */
@@ -160,16 +161,16 @@ struct supervisor_event {
     const char *check_error; /* EVENT_FITNESS: why the check fails on this standby; or NULL */
     bool has_passed; /* EVENT_FITNESS: the standby's check has passed, not only at its first run */
     bool leads;      /* EVENT_FITNESS: the check of a lock that follows the leader passes */
-    /* EVENT_FITNESS: the check has failed, not only at its first run. EVENT_CHECK_FAILED: the check has
-     * reached the holder's limit of failures. The checks continue */
+    /* EVENT_FITNESS: the check has failed, not only at its first run. EVENT_CHECK_FAILED: the check
+     * has reached the holder's limit of failures. The checks continue */
     bool has_failed;
     uint64_t consulted; /* EVENT_FITNESS: the number of the last consultation that has ended */
     /* EVENT_FITNESS: what fails to stop on this host and makes it unfit; or NULL */
     const char *leftover;
     uint64_t began;
     bool is_starting;
-    bool prints_own_messages;     /* EVENT_UP: the resource prints its own messages */
-    bool was_killed;  /* EVENT_DOWN: the program or a unit needed SIGKILL */
+    bool prints_own_messages; /* EVENT_UP: the resource prints its own messages */
+    bool was_killed;          /* EVENT_DOWN: the program or a unit needed SIGKILL */
     bool is_recorded; /* EVENT_DOWN: raftd knows the exit status, so a failure is not ENDING_DIED */
 };
 

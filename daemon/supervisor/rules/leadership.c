@@ -87,7 +87,8 @@ static enum ending ending_of(const struct step *x)
 {
     const struct tenure *t = x->t;
 
-    if (t->deadline.lost && !t->is_asked && (t->stopped_at || !supervisor_has_started_program(x->s))) {
+    if (t->deadline.lost && !t->is_asked &&
+        (t->stopped_at || !supervisor_has_started_program(x->s))) {
         return ENDING_DIED;
     }
     return t->ending || supervisor_has_started_program(x->s) ? t->ending : ENDING_STOPPED;

@@ -24,28 +24,30 @@ enum {
 static struct query next_request(const struct step *x)
 {
     const struct supervisor_settings *settings = &x->s->settings;
-    struct query q = {.type = x->t->lease ? QUERY_ENTER_LOCK : QUERY_ADD_LEASE,
-                      .lease = x->t->lease,
-                      .ttl_ms = x->t->lease ? 0 : settings->ttl_ms,
-                      .runs = x->t->runs && step_is_all_ready(x->t),
-                      .stops = x->s->phase == PHASE_STOPPING && supervisor_has_started_program(x->s),
-                      .has_paused = x->t->is_paused && x->s->phase == PHASE_ACTIVE,
-                      .binds_to_cgroup = !x->t->has_escaped,
-                      .is_check_failing = x->s->check_error[0] && !x->t->runs,
-                      .is_proven = x->s->is_proven,
-                      .is_tried = x->s->trial != TRIAL_OPEN,
-                      .is_failing =
-                          x->t->failure == FAILURE_IS_TOLERATED && x->s->phase <= PHASE_ACTIVE,
-                      .confirms = x->t->confirmed,
-                      .is_stuck = x->t->stuck[0] != 0};
+    struct query q = {
+        .type = x->t->lease ? QUERY_ENTER_LOCK : QUERY_ADD_LEASE,
+        .lease = x->t->lease,
+        .ttl_ms = x->t->lease ? 0 : settings->ttl_ms,
+        .runs = x->t->runs && step_is_all_ready(x->t),
+        .stops = x->s->phase == PHASE_STOPPING && supervisor_has_started_program(x->s),
+        .has_paused = x->t->is_paused && x->s->phase == PHASE_ACTIVE,
+        .binds_to_cgroup = !x->t->has_escaped,
+        .is_check_failing = x->s->check_error[0] && !x->t->runs,
+        .is_proven = x->s->is_proven,
+        .is_tried = x->s->trial != TRIAL_OPEN,
+        .is_failing = x->t->failure == FAILURE_IS_TOLERATED && x->s->phase <= PHASE_ACTIVE,
+        .confirms = x->t->confirmed,
+        .is_stuck = x->t->stuck[0] != 0};
 
     q.has_failed = q.stops && x->t->ending != ENDING_RELEASED && x->t->ending != ENDING_STOPPED;
     q.has_failed_check = q.stops && x->t->ending == ENDING_CHECK_FAILED;
     q.type = x->t->entry_revision ? QUERY_HOLD_LOCK : q.type;
-    q.why = q.is_stuck ? x->t->stuck : q.is_check_failing ? x->s->check_error : x->t->unready_reason;
-    q.public_reason = q.is_stuck      ? PUBLIC_WHY_STUCK
-                   : q.is_check_failing ? PUBLIC_WHY_CHECK
-                                   : x->t->public_unready_reason;
+    q.why = q.is_stuck           ? x->t->stuck
+            : q.is_check_failing ? x->s->check_error
+                                 : x->t->unready_reason;
+    q.public_reason = q.is_stuck           ? PUBLIC_WHY_STUCK
+                      : q.is_check_failing ? PUBLIC_WHY_CHECK
+                                           : x->t->public_unready_reason;
     if (x->s->phase == PHASE_OUTSIDE && x->t->lease) {
         q.type = QUERY_NOTE_LOCK;
         q.is_stuck = x->s->leftover[0] != 0;
@@ -287,9 +289,9 @@ static void handle_alarm_answer(const struct step *x)
 static bool handle_answer(const struct step *x, enum deadline_decision *out)
 {
     static enum deadline_decision (*const handlers[])(const struct step *) = {
-        [QUERY_ADD_LEASE] = handle_lease, [QUERY_ENTER_LOCK] = handle_queue_entry,
-        [QUERY_HOLD_LOCK] = handle_claim, [QUERY_WATCH_HOLDER] = handle_stream_message,
-        [QUERY_NOTE_LOCK] = handle_status_record,  [QUERY_MOVE_LOCK] = handle_move,
+        [QUERY_ADD_LEASE] = handle_lease,         [QUERY_ENTER_LOCK] = handle_queue_entry,
+        [QUERY_HOLD_LOCK] = handle_claim,         [QUERY_WATCH_HOLDER] = handle_stream_message,
+        [QUERY_NOTE_LOCK] = handle_status_record, [QUERY_MOVE_LOCK] = handle_move,
         [QUERY_SET_VALUE] = handle_value_stored};
     const enum query_type to = x->in->answer.to;
     const struct trouble *refusal = &x->in->trouble;

@@ -4,7 +4,7 @@
 
 #include "base/human.h"
 #include "base/minmax.h"
-#include "supervisor/rules/words.h"
+#include "supervisor/rules/messages.h"
 
 enum {
     PAUSE_MS_MIN = 1000,
@@ -59,7 +59,8 @@ static void record_check_result(const struct step *x)
 
 void standing_end_trial(const struct step *x)
 {
-    const bool is_refuted = x->s->trial == TRIAL_REFUTED || (!x->t->ran_at && !x->s->check_error[0]);
+    const bool is_refuted =
+        x->s->trial == TRIAL_REFUTED || (!x->t->ran_at && !x->s->check_error[0]);
 
     x->s->trial = is_refuted ? TRIAL_REFUTED : TRIAL_FAILED;
 }
@@ -177,7 +178,8 @@ static bool ask_for_lock(const struct step *x, const char *why)
 }
 
 /* Moves a lock that follows the leader to this member, if it leads. This is a planned move, so the
- * previous holder has not failed. raftd may refuse, and the request is then repeated with a back-off. */
+ * previous holder has not failed. raftd may refuse, and the request is then repeated with a
+ * back-off. */
 static void follow_leader(const struct step *x)
 {
     const struct query_answer *a = &x->in->answer;
@@ -244,7 +246,8 @@ void standing_handle_answer(const struct step *x)
         deadline_ask_by(&t->deadline, x->now + LAST_RESORT_MS);
     }
     /* If the lock was free, even the first result of the check counts as proof. */
-    record_check_passed(x, a->holds && !t->has_waited && x->s->settings.check_age_ms && !x->s->check_error[0]);
+    record_check_passed(x, a->holds && !t->has_waited && x->s->settings.check_age_ms &&
+                               !x->s->check_error[0]);
     record_choice(x);
     if (x->s->settings.follows_leader) {
         follow_leader(x);
@@ -261,7 +264,8 @@ bool standing_must_give_way(const struct step *x, mono_ms began)
 {
     const uint64_t trust_ms = x->s->check_error[0] || x->s->trial ? 0 : x->s->settings.check_age_ms;
 
-    return x->s->settings.check_age_ms && x->t->better_candidate_since && began >= x->t->better_candidate_since + trust_ms;
+    return x->s->settings.check_age_ms && x->t->better_candidate_since &&
+           began >= x->t->better_candidate_since + trust_ms;
 }
 
 void standing_leave_queue(const struct step *x, const char *why, const char *public_why)

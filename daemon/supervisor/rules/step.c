@@ -39,7 +39,7 @@ void step_send(const struct step *x, struct query query)
     const bool releases = query.type == QUERY_REMOVE_LEASE || query.type == QUERY_RELEASE;
 
     rd_assert(x->s->link == LINK_OPEN);
-    rd_assert(!releases || is_all_down(x->t));           /* S4 */
+    rd_assert(!releases || is_all_down(x->t));               /* S4 */
     rd_assert(!query.binds_to_cgroup || !x->t->has_escaped); /* S5 */
     x->t->has_sent_release = releases;
     step_add_effect(x, EFFECT_SEND)->query = query;

@@ -17,7 +17,8 @@ struct step {
 /* The operations that acquire, renew and release one kind of claim. One request is pending at a
  * time. A stream reports changes, which only trigger the next request. */
 struct claim_kind {
-    void (*send_request)(const struct step *x); /* sends the next request, and opens the stream if needed */
+    void (*send_request)(
+        const struct step *x); /* sends the next request, and opens the stream if needed */
     /* Handles an EVENT_ANSWER. Returns false if the answer is an error that ends the connection. */
     bool (*handle_answer)(const struct step *x, enum deadline_decision *out);
     /* Advances the release, and returns true when it is over. Called when PHASE_RELEASING begins,
@@ -26,7 +27,8 @@ struct claim_kind {
     bool survives_disconnect;
     int lost_code, moved_code;
     uint64_t retry_ms_max; /* maximum time between two attempts to connect */
-    const char *noun, *held_text, *not_held_text, *step_down_text, *no_answer_text, *diagnosis; /* parts of sentences */
+    const char *noun, *held_text, *not_held_text, *step_down_text, *no_answer_text,
+        *diagnosis;             /* parts of sentences */
     const char *length_setting; /* the setting that makes the claim longer */
 };
 

@@ -9,8 +9,8 @@
 #include "base/minmax.h"
 #include "base/ttl.h"
 #include "supervisor/rules/facts.h"
+#include "supervisor/rules/messages.h"
 #include "supervisor/rules/standing.h"
-#include "supervisor/rules/words.h"
 
 enum {
     /* added to a resource's linger time, which the claim must cover at the start */
@@ -173,7 +173,8 @@ static void on_orphaned(const struct step *x)
     for (uint32_t i = 0; i < t->started; i++) {
         const struct resource_traits *traits = &x->s->settings.resources[i];
 
-        t->resources[i] = traits->linger_ms || traits->survives_cgroup ? RESOURCE_UP : RESOURCE_DOWN;
+        t->resources[i] =
+            traits->linger_ms || traits->survives_cgroup ? RESOURCE_UP : RESOURCE_DOWN;
     }
     step_disconnect(x);
     deadline_lose(&t->deadline);
@@ -311,8 +312,10 @@ static void stop_if_drained_or_unfit(const struct step *x)
         } else {
             record_planned_move(x, CLAIM_END_MOVED, "its member is drained");
         }
-    } else if ((s->check_error[0] || s->trial) && !x->t->started && standing_must_give_way(x, x->now)) {
-        give_way(x, s->check_error[0] ? s->check_error : "the check has failed while this host held the lock");
+    } else if ((s->check_error[0] || s->trial) && !x->t->started &&
+               standing_must_give_way(x, x->now)) {
+        give_way(x, s->check_error[0] ? s->check_error
+                                      : "the check has failed while this host held the lock");
     }
 }
 
@@ -436,7 +439,8 @@ static void on_failed(const struct step *x)
     if (!stop(x)) {
         return;
     }
-    if (x->s->settings.rejoins_queue || (!supervisor_has_started_program(x->s) && trouble->is_transient)) {
+    if (x->s->settings.rejoins_queue ||
+        (!supervisor_has_started_program(x->s) && trouble->is_transient)) {
         standing_fail(x, trouble->text, trouble->public_reason);
     } else if (!supervisor_has_started_program(x->s)) {
         outcome_set_error(x, trouble);
@@ -561,8 +565,9 @@ static mono_ms next_request_at(const struct supervisor *s)
 
 static void send_due_request(const struct step *x)
 {
-    if (x->now < next_request_at(x->s) || (x->s->link == LINK_CLOSED && x->s->phase == PHASE_OUTSIDE &&
-                                   x->now >= wait_ends_at(x->s))) {
+    if (x->now < next_request_at(x->s) ||
+        (x->s->link == LINK_CLOSED && x->s->phase == PHASE_OUTSIDE &&
+         x->now >= wait_ends_at(x->s))) {
         return;
     }
     if (x->s->link == LINK_CLOSED) {
@@ -662,20 +667,27 @@ static void guard_queue_entry(const struct step *x)
 void supervisor_step(struct supervisor *s, mono_ms now, const struct supervisor_event *in,
                      struct supervisor_effects *out)
 {
-    static void (*const handlers[])(const struct step *) = {
-        [EVENT_TIMER] = on_timer,       [EVENT_SIGNAL] = on_signal,
-        [EVENT_ORPHANED] = on_orphaned, [EVENT_FITNESS] = on_fitness,
-        [EVENT_LINK_UP] = on_link_up,   [EVENT_LINK_DOWN] = on_link_down,
-        [EVENT_ANSWER] = on_answer,     [EVENT_UP] = on_up,
-        [EVENT_FAILED] = on_failed,     [EVENT_ENDS] = on_ends,
-        [EVENT_EXPIRED] = on_expired,   [EVENT_ESCAPED] = on_escaped,
-        [EVENT_CHECK_FAILED] = on_check_failed,         [EVENT_STUCK] = on_stuck,
-        [EVENT_DOWN] = on_down,         [EVENT_RELOAD] = on_reload};
-    static void (*const phase_handlers[PHASE_DONE])(const struct step *) = {[PHASE_STARTING] = start_next,
-                                                                    [PHASE_ACTIVE] =
-                                                                        notice_readiness,
-                                                                    [PHASE_STOPPING] = stop_next,
-                                                                    [PHASE_RELEASING] = release};
+    static void (*const handlers[])(const struct step *) = {[EVENT_TIMER] = on_timer,
+                                                            [EVENT_SIGNAL] = on_signal,
+                                                            [EVENT_ORPHANED] = on_orphaned,
+                                                            [EVENT_FITNESS] = on_fitness,
+                                                            [EVENT_LINK_UP] = on_link_up,
+                                                            [EVENT_LINK_DOWN] = on_link_down,
+                                                            [EVENT_ANSWER] = on_answer,
+                                                            [EVENT_UP] = on_up,
+                                                            [EVENT_FAILED] = on_failed,
+                                                            [EVENT_ENDS] = on_ends,
+                                                            [EVENT_EXPIRED] = on_expired,
+                                                            [EVENT_ESCAPED] = on_escaped,
+                                                            [EVENT_CHECK_FAILED] = on_check_failed,
+                                                            [EVENT_STUCK] = on_stuck,
+                                                            [EVENT_DOWN] = on_down,
+                                                            [EVENT_RELOAD] = on_reload};
+    static void (*const phase_handlers[PHASE_DONE])(const struct step *) = {
+        [PHASE_STARTING] = start_next,
+        [PHASE_ACTIVE] = notice_readiness,
+        [PHASE_STOPPING] = stop_next,
+        [PHASE_RELEASING] = release};
     const struct step x = {.s = s, .t = &s->tenure, .now = now, .in = in, .out = out};
 
     rd_assert(s->phase != PHASE_DONE);
@@ -710,5 +722,6 @@ mono_ms supervisor_due(const struct supervisor *s)
         return mono_earlier(s->tenure.release_by,
                             s->link == LINK_CLOSED ? s->retry.at : UINT64_MAX);
     }
-    return is_stopped(s) ? request_at : mono_earlier(request_at, deadline_term_at(&s->tenure.deadline));
+    return is_stopped(s) ? request_at
+                         : mono_earlier(request_at, deadline_term_at(&s->tenure.deadline));
 }

@@ -57,26 +57,26 @@ struct supervisor_settings {
     uint64_t planned_grace_ms; /* replaces grace_ms in a planned stop, if it is longer */
     uint64_t wait_ms;          /* how long to wait for the claim; UINT64_MAX for no limit */
     bool tries_once;           /* the wait also ends when another client has the claim */
-    bool rejoins_queue;                /* rejoin the queue instead of exiting with status 75 */
+    bool rejoins_queue;        /* rejoin the queue instead of exiting with status 75 */
     bool follows_start;        /* a standby soon learns that the holder is no longer starting */
     bool consults; /* before a planned move, a standby runs --ready or asks its provider (A10) */
-    uint64_t prefer_ms;  /* time in the queue after which a preferred member requests the lock */
-    uint64_t check_age_ms;   /* maximum age of a standby's check; 0 if standbys are not checked */
-    bool follows_leader; /* the lock belongs on the member that leads */
-    bool has_ready;      /* --ready may keep all hosts out of the queue */
-    bool has_cpu_quota;  /* raftctl's control group has a CPU quota, which the program can use up */
-    bool has_priority;   /* raftctl has the nice value of the shipped units, or a better one */
+    uint64_t prefer_ms;    /* time in the queue after which a preferred member requests the lock */
+    uint64_t check_age_ms; /* maximum age of a standby's check; 0 if standbys are not checked */
+    bool follows_leader;   /* the lock belongs on the member that leads */
+    bool has_ready;        /* --ready may keep all hosts out of the queue */
+    bool has_cpu_quota; /* raftctl's control group has a CPU quota, which the program can use up */
+    bool has_priority;  /* raftctl has the nice value of the shipped units, or a better one */
     struct resource_traits resources[SUPERVISOR_RESOURCES_MAX];
     uint32_t resources_count;
     const char *program, *socket; /* for messages */
-    const char *program_error;           /* why the program cannot be run now; NULL if it can */
+    const char *program_error;    /* why the program cannot be run now; NULL if it can */
 };
 
 struct tenure { /* the state of one place in the queue, and so of one fencing token */
     struct deadline deadline;
-    uint64_t lease;   /* 0 if there is none yet */
+    uint64_t lease;          /* 0 if there is none yet */
     uint64_t entry_revision; /* the revision at which the candidate's key was written; or 0 */
-    uint64_t term;    /* these three are from the last answer */
+    uint64_t term;           /* these three are from the last answer */
     uint32_t node;
     char cluster_id[64];
     bool is_asked, is_awaited; /* as in struct answer */
@@ -99,8 +99,8 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
 
     /* as in struct answer; the last choice that this host has confirmed */
     uint64_t choice, confirmed;
-    bool has_consulted; /* the consultation that precedes a request for the lock has begun */
-    bool has_printed_delay;    /* the delay of that request after failures was printed */
+    bool has_consulted;     /* the consultation that precedes a request for the lock has begun */
+    bool has_printed_delay; /* the delay of that request after failures was printed */
 
     /* state of the key's value after a reload */
     enum { VALUE_IS_SET, VALUE_IS_NEW, VALUE_IS_SENT } value;
@@ -112,19 +112,19 @@ struct tenure { /* the state of one place in the queue, and so of one fencing to
     bool unready[SUPERVISOR_RESOURCES_MAX];
     char unready_reason[256];          /* why a resource is not ready; "" if no reason is known */
     const char *public_unready_reason; /* as `public_why` in struct trouble */
-    uint32_t unready_resource;            /* the index of that resource */
-    bool runs;                  /* all resources have become ready */
-    mono_ms ran_at;             /* when `runs` became true */
-    char stuck[256];            /* see EVENT_STUCK; "" if no resource is stuck */
-    struct deadline alarm;      /* only schedules requests: see supervisor_raises_alarm() */
-    uint64_t alarm_lease;       /* 0 if there is none yet */
-    bool has_escaped;           /* a resource has left the control group */
-    bool is_orphan;             /* see EVENT_ORPHANED */
-    bool will_rejoin;               /* return to PHASE_OUTSIDE after the release */
-    bool has_failed;            /* wait there for a back-off time */
-    mono_ms stopped_at;         /* when the supervisor began to stop the program; 0 if it did not */
-    bool is_moving;             /* a planned move is the reason for the stop */
-    bool was_killed;            /* that stop needed SIGKILL */
+    uint32_t unready_resource;         /* the index of that resource */
+    bool runs;                         /* all resources have become ready */
+    mono_ms ran_at;                    /* when `runs` became true */
+    char stuck[256];                   /* see EVENT_STUCK; "" if no resource is stuck */
+    struct deadline alarm;             /* only schedules requests: see supervisor_raises_alarm() */
+    uint64_t alarm_lease;              /* 0 if there is none yet */
+    bool has_escaped;                  /* a resource has left the control group */
+    bool is_orphan;                    /* see EVENT_ORPHANED */
+    bool will_rejoin;                  /* return to PHASE_OUTSIDE after the release */
+    bool has_failed;                   /* wait there for a back-off time */
+    mono_ms stopped_at; /* when the supervisor began to stop the program; 0 if it did not */
+    bool is_moving;     /* a planned move is the reason for the stop */
+    bool was_killed;    /* that stop needed SIGKILL */
     enum ending ending;
     mono_ms cause_at;   /* when the cause of a current failure was last replaced */
     bool has_end_cause; /* the facts say why this run ends */
@@ -175,7 +175,7 @@ struct supervisor { /* read-only outside this directory */
     /* This host's standing in the queue (standing.h) */
     char unfit[1024];         /* why this host stays outside the queue; "" if it does not */
     const char *public_unfit; /* as `public_why` in struct trouble */
-    char check_error[256];          /* why the check fails on this host; "" if it does not */
+    char check_error[256];    /* why the check fails on this host; "" if it does not */
     char leftover[256];       /* as in the last EVENT_FITNESS; "" if none */
     bool is_proven;           /* the check has passed while this host was a standby */
     enum trial trial;

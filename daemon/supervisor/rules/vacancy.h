@@ -1,7 +1,8 @@
-/* vacancy.h - decides from the answers to probes whether an address is unused, before its first put.
+/* vacancy.h - decides from the answers to probes whether an address is unused, before its first
+ * put.
  *
- * The previous holder may still have the address if its lease was removed by hand. So only an answer
- * after its longest linger time shows that the address is taken.
+ * The previous holder may still have the address if its lease was removed by hand. So only an
+ * answer after its longest linger time shows that the address is taken.
  *
  * Pure: all times are arguments, on mono_now_ms()'s clock. Threads: one. Ownership: plain data. */
 #ifndef RAFTD_SUPERVISOR_RULES_VACANCY_H

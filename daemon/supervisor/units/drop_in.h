@@ -7,7 +7,7 @@
 
 #include "base/buf.h"
 #include "client/error.h"
-#include "supervisor/rules/units/agenda.h"
+#include "supervisor/rules/units/unit_machine.h"
 
 /* Writes the gates of the picked units durably, and removes those of former companions. In a dry
  * run, it only tests that it could. Returns 1 if a file has changed, 0 if none has, or an error:
@@ -21,7 +21,8 @@ uint32_t drop_in_list_gates(const char *lock, bool with_companions, struct buf *
 /* drop_in_remove_gates() removes each gate of the lock for which the callback returns true. It
  * returns the number of gates that stay, or an error. The caller has to reload systemd. */
 typedef bool drop_in_should_remove_fn(const char *unit, bool is_companion, void *arg);
-int drop_in_remove_gates(const char *lock, drop_in_should_remove_fn *should_remove, void *arg, struct ctl_error *e);
+int drop_in_remove_gates(const char *lock, drop_in_should_remove_fn *should_remove, void *arg,
+                         struct ctl_error *e);
 
 /* Searches the unit files for possible companions, and adds them to the unit group: each unit whose
  * file mentions a guarded unit, or that has a companion's gate. This is needed because systemd

@@ -8,7 +8,7 @@
 #include "supervisor/units/gate.h"
 
 #define NAMED_EACH(t, bits, other)                                                                 \
-    UNIT_GROUP_EACH (t, other)                                                                           \
+    UNIT_GROUP_EACH (t, other)                                                                     \
         if (unit_group_is_named(t, other) && (bits) >> ((other) - (t)->slots) & 1U)
 
 /* ---- Paths ---- */

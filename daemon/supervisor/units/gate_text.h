@@ -3,7 +3,7 @@
 #define RAFTD_SUPERVISOR_UNITS_GATE_TEXT_H
 
 #include "base/buf.h"
-#include "supervisor/rules/units/team.h"
+#include "supervisor/rules/units/unit_group.h"
 
 void gate_text_put(const struct unit_group *t, const struct unit_slot *s, struct buf *out);
 

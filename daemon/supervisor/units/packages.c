@@ -186,7 +186,8 @@ static bool is_of_units(const struct packages *p, const struct package *package,
     UNIT_GROUP_EACH (t, s) {
         const struct unit *u = &s->unit;
 
-        if (s->is_guarded && (unit_group_is_named(t, s) ? unit_has_suffix(u, ".service") : unit_is_daemon(u))) {
+        if (s->is_guarded &&
+            (unit_group_is_named(t, s) ? unit_has_suffix(u, ".service") : unit_is_daemon(u))) {
             is |= begins_alike(package->name, u->id) || script_handles(buf_str(&scripts), u->id);
         }
     }
@@ -211,7 +212,7 @@ static enum installation_kind kind_of(const struct package *package, bool is_of_
 }
 
 static struct package_state read_dpkg(const struct packages *p, const struct unit_group *t,
-                                           bool runs)
+                                      bool runs)
 {
     struct package_state state = {.manager = "dpkg"};
     struct unfinished all = {0};

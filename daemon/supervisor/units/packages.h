@@ -4,7 +4,7 @@
 #define RAFTD_SUPERVISOR_UNITS_PACKAGES_H
 
 #include "supervisor/rules/units/installation.h"
-#include "supervisor/rules/units/team.h"
+#include "supervisor/rules/units/unit_group.h"
 
 struct packages {     /* begins as zeros, except for `root` */
     const char *root; /* the root of the file system; "" for the real one */

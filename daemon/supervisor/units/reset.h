@@ -1,4 +1,4 @@
-/* reset.h - resets the host for --reset-after. supervisor/rules/units/healing.h decides.
+/* reset.h - resets the host for --reset-after. supervisor/rules/units/reset_timer.h decides.
  *
  * The state is RESET_FILE in the runtime directory (gate.h). All processes of a lock map it, so the
  * timer continues in --clean-up and after a restart of raftctl. Threads: one. */
@@ -6,7 +6,7 @@
 #define RAFTD_SUPERVISOR_UNITS_RESET_H
 
 #include "client/error.h"
-#include "supervisor/rules/units/healing.h"
+#include "supervisor/rules/units/reset_timer.h"
 
 #define RESET_FILE "healing"
 

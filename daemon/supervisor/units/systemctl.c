@@ -29,7 +29,8 @@ static void list_words(enum unit_action action, const struct unit_group *t, stru
     }
     *words++ = "--";
     UNIT_GROUP_EACH (t, s) {
-        if (action == UNIT_ACTION_POLL ? s->is_in_poll : s->is_picked && action != UNIT_ACTION_RELOAD) {
+        if (action == UNIT_ACTION_POLL ? s->is_in_poll
+                                       : s->is_picked && action != UNIT_ACTION_RELOAD) {
             *words++ = action == UNIT_ACTION_POLL ? s->name : s->unit.id;
         }
     }

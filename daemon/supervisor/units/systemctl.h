@@ -3,7 +3,7 @@
 #define RAFTD_SUPERVISOR_UNITS_SYSTEMCTL_H
 
 #include "supervisor/process/runner.h"
-#include "supervisor/rules/units/agenda.h"
+#include "supervisor/rules/units/unit_machine.h"
 
 struct systemctl {
     struct runner runner; /* says when systemctl_has_ended() has work */

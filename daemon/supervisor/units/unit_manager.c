@@ -35,7 +35,7 @@ struct unit_manager {
     uint64_t opened_at_ms; /* when this process opened the gate, on the wall clock; or 0 */
     struct systemctl poll, action;
     struct unit_event acted; /* `has_changed` and `is_foreign` */
-    const char *why_sealed;    /* why this process has closed all gates; "" if it has not */
+    const char *why_sealed;  /* why this process has closed all gates; "" if it has not */
     struct timespec loaded_at;
     struct packages packages;
     char root[UNIT_PATH_SIZE];
@@ -164,7 +164,7 @@ static void kill_picked(struct unit_manager *s, enum unit_action action)
 static void handle_mount_users(struct unit_manager *s, enum unit_action action)
 {
     static const int signals[UNIT_ACTION_TYPES] = {[UNIT_ACTION_END_USERS] = SIGTERM,
-                                             [UNIT_ACTION_KILL_USERS] = SIGKILL};
+                                                   [UNIT_ACTION_KILL_USERS] = SIGKILL};
 
     UNIT_GROUP_EACH (&s->machine.group, slot) {
         if (slot->is_picked) {
@@ -172,7 +172,8 @@ static void handle_mount_users(struct unit_manager *s, enum unit_action action)
         }
         if (slot->is_picked && signals[action] && s->action.output.size) {
             ctl_warn("lock", "%s is busy, so %s was sent to %s", slot->unit.id,
-                     action == UNIT_ACTION_END_USERS ? "SIGTERM" : "SIGKILL", buf_str(&s->action.output));
+                     action == UNIT_ACTION_END_USERS ? "SIGTERM" : "SIGKILL",
+                     buf_str(&s->action.output));
         }
     }
     finish_action(s, 0, NULL);
@@ -274,28 +275,28 @@ static void warn(struct unit_manager *s, enum unit_action action)
     }
 }
 
-static void (*const performers[UNIT_ACTION_TYPES])(struct unit_manager *,
-                                        enum unit_action) = {[UNIT_ACTION_POLL] = call_systemctl,
-                                                            [UNIT_ACTION_FIND_COMPANIONS] = find_companions,
-                                                            [UNIT_ACTION_LIST_EARLIER] = call_systemctl,
-                                                            [UNIT_ACTION_WRITE_GATES] = write_gates,
-                                                            [UNIT_ACTION_RELOAD] = call_systemctl,
-                                                            [UNIT_ACTION_LIST_CGROUPS] = list_groups,
-                                                            [UNIT_ACTION_OPEN_GATES] = perform_gate_action,
-                                                            [UNIT_ACTION_RESET_FAILED] = call_systemctl,
-                                                            [UNIT_ACTION_START] = call_systemctl,
-                                                            [UNIT_ACTION_LAUNCH] = call_systemctl,
-                                                            [UNIT_ACTION_STOP] = call_systemctl,
-                                                            [UNIT_ACTION_NAME_USERS] = handle_mount_users,
-                                                            [UNIT_ACTION_END_USERS] = handle_mount_users,
-                                                            [UNIT_ACTION_KILL_USERS] = handle_mount_users,
-                                                            [UNIT_ACTION_CLOSE_GATES] = perform_gate_action,
-                                                            [UNIT_ACTION_SEAL] = perform_gate_action,
-                                                            [UNIT_ACTION_KILL] = perform_gate_action,
-                                                            [UNIT_ACTION_KILL_PICKED] = kill_picked,
-                                                            [UNIT_ACTION_FORGET_CGROUPS] = perform_gate_action,
-                                                            [UNIT_ACTION_REPORT] = report,
-                                                            [UNIT_ACTION_WARN] = warn};
+static void (*const performers[UNIT_ACTION_TYPES])(struct unit_manager *, enum unit_action) = {
+    [UNIT_ACTION_POLL] = call_systemctl,
+    [UNIT_ACTION_FIND_COMPANIONS] = find_companions,
+    [UNIT_ACTION_LIST_EARLIER] = call_systemctl,
+    [UNIT_ACTION_WRITE_GATES] = write_gates,
+    [UNIT_ACTION_RELOAD] = call_systemctl,
+    [UNIT_ACTION_LIST_CGROUPS] = list_groups,
+    [UNIT_ACTION_OPEN_GATES] = perform_gate_action,
+    [UNIT_ACTION_RESET_FAILED] = call_systemctl,
+    [UNIT_ACTION_START] = call_systemctl,
+    [UNIT_ACTION_LAUNCH] = call_systemctl,
+    [UNIT_ACTION_STOP] = call_systemctl,
+    [UNIT_ACTION_NAME_USERS] = handle_mount_users,
+    [UNIT_ACTION_END_USERS] = handle_mount_users,
+    [UNIT_ACTION_KILL_USERS] = handle_mount_users,
+    [UNIT_ACTION_CLOSE_GATES] = perform_gate_action,
+    [UNIT_ACTION_SEAL] = perform_gate_action,
+    [UNIT_ACTION_KILL] = perform_gate_action,
+    [UNIT_ACTION_KILL_PICKED] = kill_picked,
+    [UNIT_ACTION_FORGET_CGROUPS] = perform_gate_action,
+    [UNIT_ACTION_REPORT] = report,
+    [UNIT_ACTION_WARN] = warn};
 
 static void dispatch_event(struct unit_manager *s, const struct unit_event *event)
 {
@@ -329,10 +330,10 @@ static bool next_command(struct unit_manager *s, struct unit_event *out)
         unit_machine_configure(&s->machine, &s->task.last.settings);
     }
     s->has_ended |= s->socket >= 0 && (n == 0 || (n < 0 && errno != EAGAIN));
-    *out = (struct unit_event){.type =
-                                     s->task.last.number == number ? UNIT_EVENT_PAUSED : UNIT_EVENT_COMMAND,
-                                 .command = s->task.last.command,
-                                 .is_paused = s->task.last.is_paused};
+    *out = (struct unit_event){.type = s->task.last.number == number ? UNIT_EVENT_PAUSED
+                                                                     : UNIT_EVENT_COMMAND,
+                               .command = s->task.last.command,
+                               .is_paused = s->task.last.is_paused};
     return n > 0 && (s->task.last.number != number || s->task.last.is_paused != was_paused);
 }
 
@@ -450,8 +451,8 @@ void unit_manager_run(void *arg)
 {
     const struct unit_manager_task *task = arg;
     const enum unit_machine_command command = task->last.command;
-    struct unit_manager *s =
-        new_manager(task, SUBPROCESS_SOCKET, command != UNIT_COMMAND_WAIT || gate_kill(task->dir.text));
+    struct unit_manager *s = new_manager(task, SUBPROCESS_SOCKET,
+                                         command != UNIT_COMMAND_WAIT || gate_kill(task->dir.text));
 
     spawn_set_title(task->how, "exec-units");
     if (command != UNIT_COMMAND_WAIT) {
@@ -463,7 +464,7 @@ void unit_manager_run(void *arg)
 }
 
 uint32_t unit_manager_dry_run(const struct unit_manager_task *task, mono_ms until,
-                          struct unit_manager_report *out)
+                              struct unit_manager_report *out)
 {
     struct unit_manager *s = new_manager(task, -1, false);
     const struct unit_group *t = &s->machine.group;
@@ -476,8 +477,9 @@ uint32_t unit_manager_dry_run(const struct unit_manager_task *task, mono_ms unti
     }
     *out = s->report;
     for (uint32_t i = t->named; i-- > 0;) {
-        refused =
-            t->slots[i].is_read && unit_group_find_refusal(t, &t->slots[i], out->status.why) ? i + 1 : refused;
+        refused = t->slots[i].is_read && unit_group_find_refusal(t, &t->slots[i], out->status.why)
+                      ? i + 1
+                      : refused;
     }
     systemctl_cancel(&s->poll);
     systemctl_cancel(&s->action);

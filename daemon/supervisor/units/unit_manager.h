@@ -1,13 +1,13 @@
 /* unit_manager.h - the subprocess `exec-units`, which does all work with systemd for --unit. It
  * gets commands from raftctl, runs systemctl, and sends reports back.
  *
- * It only queries and acts. supervisor/rules/units/agenda.h decides. Threads: one. */
+ * It only queries and acts. supervisor/rules/units/unit_machine.h decides. Threads: one. */
 #ifndef RAFTD_SUPERVISOR_UNITS_UNIT_MANAGER_H
 #define RAFTD_SUPERVISOR_UNITS_UNIT_MANAGER_H
 
 #include "client/options.h"
 #include "supervisor/process/spawn.h"
-#include "supervisor/rules/units/agenda.h"
+#include "supervisor/rules/units/unit_machine.h"
 #include "supervisor/units/gate.h"
 #include "supervisor/units/reset.h"
 
@@ -51,6 +51,6 @@ void unit_manager_run(void *task); /* for subprocess_start() */
 /* Runs the unit manager in this process up to its first result, for --dry-run. Returns the 1-based
  * index of a named unit that is refused, or 0 if none is. */
 uint32_t unit_manager_dry_run(const struct unit_manager_task *task, mono_ms until,
-                          struct unit_manager_report *out);
+                              struct unit_manager_report *out);
 
 #endif

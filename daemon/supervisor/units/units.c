@@ -12,7 +12,7 @@
 #include "supervisor/lockfile/lock_file.h"
 
 enum {
-    RESTART_MS = 1000,     /* between two starts of a unit manager */
+    RESTART_MS = 1000,   /* between two starts of a unit manager */
     STUCK_MS = 2000,     /* after the grace period, until a stop counts as stuck */
     COUNTDOWN_MS = 5000, /* minimum time between two reports of the time until the reset */
 };
@@ -45,7 +45,8 @@ static int next_report(struct units *u, struct resource_context *c, struct unit_
         struct unit_manager_task task = u->task;
 
         task.how = &c->spawn;
-        task.last.command = last_command(u) == UNIT_COMMAND_START ? UNIT_COMMAND_KILL : last_command(u);
+        task.last.command =
+            last_command(u) == UNIT_COMMAND_START ? UNIT_COMMAND_KILL : last_command(u);
         u->manager_at = ctl_deadline(RESTART_MS);
         (void)subprocess_start(&u->manager, unit_manager_run, &task);
     }
@@ -179,7 +180,7 @@ static void follow_pause(struct resource *r, struct resource_context *c)
 }
 
 static void handle_report(struct units *u, struct resource_context *c,
-                      const struct unit_report *report)
+                          const struct unit_report *report)
 {
     struct resource *r = &u->resource;
 
@@ -227,7 +228,8 @@ static void check_guardian(struct units *u, const struct resource_context *c)
     if (last_command(u) != UNIT_COMMAND_KILL && (is_dead || mono_now_ms() >= times_of(c).kill_at)) {
         (void)gate_kill(u->task.dir.text);
         send_command(u, UNIT_COMMAND_KILL);
-        fail(&u->resource, UNIT_WHY_KILLED, is_dead ? "their guardian has died" : UNIT_WHY_TOO_LATE);
+        fail(&u->resource, UNIT_WHY_KILLED,
+             is_dead ? "their guardian has died" : UNIT_WHY_TOO_LATE);
     }
 }
 
@@ -273,7 +275,8 @@ static void turn(struct resource *r, struct resource_context *c)
     }
     r->fds[1] = u->guard.pid ? u->guard.fd : -1;
     r->due = mono_earlier(u->stuck_at, u->manager.pid ? UINT64_MAX : u->manager_at);
-    r->due = mono_earlier(r->due, last_command(u) == UNIT_COMMAND_KILL ? UINT64_MAX : times_of(c).kill_at);
+    r->due = mono_earlier(r->due,
+                          last_command(u) == UNIT_COMMAND_KILL ? UINT64_MAX : times_of(c).kill_at);
 }
 
 static void stop(struct resource *r, struct resource_context *c)

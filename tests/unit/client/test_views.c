@@ -1,5 +1,5 @@
-/* Decodes what the previous release answers to `raftctl --json status` and `locks` on the leader n1.
- * n3 has been stopped. n1 has held the lock m for some seconds, and n2 waits for it. */
+/* Decodes what the previous release answers to `raftctl --json status` and `locks` on the leader
+ * n1. n3 has been stopped. n1 has held the lock m for some seconds, and n2 waits for it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -56,7 +56,7 @@ static void the_age_of_a_holder_counts_on_one_clock(void **state)
 
     (void)state;
     locks_view_set(&v, json_pack("{s:i,s:[{s:s,s:i,s:i,s:i}]}", "now_ms", 90000, "locks", "name",
-                                  "m", "fence", 2, "since_ms", 1000, "seen_ms", 89000));
+                                 "m", "fence", 2, "since_ms", 1000, "seen_ms", 89000));
     assert_int_equal(locks_view_find(&v, "m")->age_ms, 1000);
     locks_view_set(&v, NULL);
 }

@@ -212,7 +212,7 @@ void stream_put_tail(struct buf *out, uint64_t bytes)
 }
 
 void report_put_backup(struct buf *out, raft_index index, uint64_t revision, uint64_t bytes,
-                   bool is_unconfirmed)
+                       bool is_unconfirmed)
 {
     fake.is_unconfirmed = is_unconfirmed;
     (void)out;

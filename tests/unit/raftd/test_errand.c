@@ -1,4 +1,4 @@
-/* Tests of errand.h. */
+/* Tests of background_job.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 #include <signal.h>
 #include <sys/time.h>
 
-#include "raftd/server/errand.h"
+#include "raftd/server/background_job.h"
 
 enum { SIGNALS = 5, PATIENCE_MS = 60000 };
 

@@ -12,7 +12,7 @@
 #include "base/minmax.h"
 #include "core/node/internal.h"
 #include "core/state/txn.h"
-#include "core/survey/lock_survey.h"
+#include "core/survey/lock_scan.h"
 #include "raftd/show/lock_list.h"
 
 static const struct leader_history no_leaders;
@@ -92,14 +92,14 @@ static void put_note(const char *name, uint64_t lease, uint32_t flags, const cha
     }
     state_txn_init(&txn);
     status_record_put(s,
-              &(struct status_record){.lease = lease,
-                             .flags = flags,
-                             .member = (uint32_t)lease,
-                             .public_why = cursor_over(why, strcspn(why, ",")),
-                             .name = cursor_over(name, strlen(name)),
-                             .why = cursor_over(why, strlen(why)),
-                             .units = cursor_over(units, strlen(units))},
-              &memory, &txn);
+                      &(struct status_record){.lease = lease,
+                                              .flags = flags,
+                                              .member = (uint32_t)lease,
+                                              .public_why = cursor_over(why, strcspn(why, ",")),
+                                              .name = cursor_over(name, strlen(name)),
+                                              .why = cursor_over(why, strlen(why)),
+                                              .units = cursor_over(units, strlen(units))},
+                      &memory, &txn);
     apply(txn.ops[0]);
     buf_done(&memory);
 }

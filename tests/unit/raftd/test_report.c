@@ -268,16 +268,17 @@ static void test_membership_changes(void **state)
 
     (void)state;
     report_put_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 4},
-                  &(struct peer_change_reply){.index = 12, .role = RAFT_VOTER}, &names);
+                      &(struct peer_change_reply){.index = 12, .role = RAFT_VOTER}, &names);
     expect(&out, "{\"id\":4,\"role\":\"voter\",\"index\":12,\"name\":\"b\"}");
     report_put_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_DEMOTE, .id = 4},
-                  &(struct peer_change_reply){.index = 13, .role = RAFT_LEARNER}, &names);
+                      &(struct peer_change_reply){.index = 13, .role = RAFT_LEARNER}, &names);
     expect(&out, "{\"id\":4,\"role\":\"learner\",\"index\":13,\"name\":\"b\"}");
     report_put_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_REMOVE, .id = 3},
-                  &(struct peer_change_reply){.index = 14}, &names);
+                      &(struct peer_change_reply){.index = 14}, &names);
     expect(&out, "{\"id\":3,\"index\":14,\"name\":\"b\"}");
-    report_put_change(&out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
-                  &(struct peer_change_reply){.index = 15}, &names);
+    report_put_change(
+        &out, &(struct report_change_request){.kind = PEER_CHANGE_ADD, .id = 5, .replaces = 3},
+        &(struct peer_change_reply){.index = 15}, &names);
     expect_file(&out, "raftd/expected/replace.json");
 }
 

@@ -206,7 +206,8 @@ struct raft_point fixture_point(const struct fixture_log *log, raft_index index)
 
 void fixture_story_vote(struct fixture_story *s, struct store_batch *batch)
 {
-    store_batch_set_hard(batch, (struct store_hard_state){{.bytes = {0xc1}}, ++s->term, FIXTURE_NODE, 0});
+    store_batch_set_hard(batch,
+                         (struct store_hard_state){{.bytes = {0xc1}}, ++s->term, FIXTURE_NODE, 0});
 }
 
 void fixture_story_append(struct fixture_story *s, size_t payload_size, struct store_batch *batch)

@@ -68,7 +68,8 @@ void fixture_fill(const char *dir); /* a store with one entry of term 1, closed 
 
 /* Verifies the log and compares it with `log`. Returns the code of store_verify(). */
 int fixture_verify(struct store *s, const struct fixture_log *log);
-/* The same for a running store: store_load_entries() has exactly the entries of `log` after `base`. */
+/* The same for a running store: store_load_entries() has exactly the entries of `log` after
+ * `base`. */
 void fixture_assert_loads(struct store *s, const struct fixture_log *log, raft_index base);
 
 /* Changes the environment dir/name in one committed transaction. No store may be open. */

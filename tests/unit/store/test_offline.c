@@ -130,7 +130,8 @@ static void checkpoint(struct store *s, const struct store_applied *mark)
 {
     const struct store_row row = {.key = "k", .key_size = 1, .value = "v", .value_size = 1};
     struct pollfd ready = {.fd = store_state_event_fd(s), .events = POLLIN};
-    const struct store_checkpoint f = {.replaces_all = true, .rows = &row, .rows_count = 1, .applied = *mark};
+    const struct store_checkpoint f = {
+        .replaces_all = true, .rows = &row, .rows_count = 1, .applied = *mark};
     int code;
 
     store_state_submit(s, &f);

@@ -56,8 +56,8 @@ static int make(const char *dir)
         .id = FIXTURE_NODE,
         .cluster = {{1, 2, 3}},
         .applied = {.at = {.index = 40, .term = 6, .chain = 5, .membership_index = 40},
-                 .revision = 30,
-                 .digest = 4},
+                    .revision = 30,
+                    .digest = 4},
         .membership = membership_of,
         .next_rows = next_row,
         .arg = &given};

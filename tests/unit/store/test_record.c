@@ -17,9 +17,9 @@ static const struct store_identity an_identity = {.format = 1,
                                                   .created_ms = 0x1122334455667788,
                                                   .store = {.bytes = {0xaa, 0xbb}}};
 static const struct store_hard_state a_hard = {.cluster = {.bytes = {0xcc}},
-                                         .term = 0x0102030405060708,
-                                         .vote = 0xfffffffe,
-                                         .loyal_ms = 0x01f4};
+                                               .term = 0x0102030405060708,
+                                               .vote = 0xfffffffe,
+                                               .loyal_ms = 0x01f4};
 
 /* These bytes must never change. */
 static void bytes_of_named_records_are_fixed(void **state)

@@ -176,7 +176,8 @@ static long page_size; /* 0: the real one */
 
 long real_sysconf(int name) __asm__("__sysconf");
 
-/* LMDB gives a new file the page size that this returns. A sanitizer calls it before it is ready. */
+/* LMDB gives a new file the page size that this returns. A sanitizer calls it before it is
+ * ready. */
 __attribute__((no_sanitize("thread"))) long sysconf(int name)
 {
     return name == _SC_PAGESIZE && page_size ? page_size : real_sysconf(name);

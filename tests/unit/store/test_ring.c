@@ -21,7 +21,8 @@ enum {
     ALL_BLOCKS = 0xffff,
 };
 
-/* ThreadSanitizer is 50 times slower, and there is only one thread. It gets a sample of the cases. */
+/* ThreadSanitizer is 50 times slower, and there is only one thread. It gets a sample of the
+ * cases. */
 #ifdef __SANITIZE_THREAD__
 enum { STRIDE = 51 };
 #else

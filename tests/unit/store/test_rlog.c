@@ -220,7 +220,8 @@ static void loads_keep_their_limits(void **state)
                  {10, 64, 100, 1},        {10, 64, 199, 1},        {10, 64, 200, 2},
                  {10, 64, 1000, 10},      {38, 64, 1000, 3}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        uint32_t count = store_load_entries(s, cases[i].first, cases[i].count_max, cases[i].bytes_max, out);
+        uint32_t count =
+            store_load_entries(s, cases[i].first, cases[i].count_max, cases[i].bytes_max, out);
         assert_int_equal(count, cases[i].want);
         for (uint32_t k = 0; k < count; k++) {
             const struct raft_entry *want = &log.entries[cases[i].first - 1 + k];

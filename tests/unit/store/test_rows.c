@@ -223,8 +223,9 @@ static void a_checkpoint_that_does_not_fit_changes_nothing(void **state)
 
 static void stage(struct store *s, bool anew, const struct store_row *rows, uint32_t count)
 {
-    store_state_submit(s, &(struct store_checkpoint){
-                              .is_staged = true, .replaces_all = anew, .rows = rows, .rows_count = count});
+    store_state_submit(
+        s, &(struct store_checkpoint){
+               .is_staged = true, .replaces_all = anew, .rows = rows, .rows_count = count});
     wait_checkpoint(s);
 }
 
@@ -246,7 +247,8 @@ static size_t staged_count(const char *dir)
     MDB_dbi dbi;
     MDB_stat stat;
 
-    assert_int_equal(store_env_open_read_only(dir, STORE_ENV_STATE, &env), 0); /* checks all pages */
+    assert_int_equal(store_env_open_read_only(dir, STORE_ENV_STATE, &env),
+                     0); /* checks all pages */
     assert_int_equal(store_env_open_database(env.mdb, STORE_NAME_STAGED, 0, &dbi), 0);
     assert_int_equal(mdb_txn_begin(env.mdb, NULL, MDB_RDONLY, &txn), 0);
     assert_int_equal(mdb_stat(txn, dbi, &stat), 0);

@@ -28,7 +28,8 @@ static void checkpoint(struct store *s, raft_index index, uint32_t from, uint32_
     struct store_checkpoint f = {.replaces_all = anew, .rows = rows + from, .rows_count = count};
     int code;
 
-    f.applied.at = (struct raft_point){.index = index, .term = 2, .chain = 7, .membership_index = 1};
+    f.applied.at =
+        (struct raft_point){.index = index, .term = 2, .chain = 7, .membership_index = 1};
     f.applied.at.membership = blob_copy("members", 7);
     f.applied.revision = index;
     f.applied.installed = index % 2;

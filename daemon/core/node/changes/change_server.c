@@ -430,7 +430,8 @@ static bool add_invitation(struct node *n, struct node_task *t)
     }
     memcpy(c.address, t->change.address, sizeof c.address);
     bool goes_on = propose(n, t, &c);
-    names_record_invitation(n, &t->change); /* before the entry leaves: a successor needs the name */
+    names_record_invitation(n,
+                            &t->change); /* before the entry leaves: a successor needs the name */
     return goes_on;
 }
 
@@ -634,7 +635,7 @@ static bool is_waiting_for_handover(const struct node_task *t)
  * the membership, and most tasks only wait or are refused while a change is pending. Of two voters,
  * the other cannot be elected alone, so a dead one can still be removed by force. */
 static bool needs_read_lease(const struct node *n, const struct node_task *t,
-                          const struct raft_view *view)
+                             const struct raft_view *view)
 {
     if (t->change.kind == PEER_CHANGE_TRANSFER) {
         return t->change.id != 0;
@@ -651,7 +652,7 @@ static bool leads_still(const struct node *n, const struct node_task *t,
                         const struct raft_view *view)
 {
     uint32_t lease = needs_read_lease(n, t, view) ? raft_read_lease_remaining(n->raft, n->now)
-                                               : raft_lease_remaining(n->raft, n->now);
+                                                  : raft_lease_remaining(n->raft, n->now);
 
     return lease > 0 || raft_quorum_age(n->raft, n->now) <= n->now - t->asked_at;
 }

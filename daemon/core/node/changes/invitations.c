@@ -43,7 +43,8 @@ int invitations_answer(const struct node *n, const struct peer_hello *hello,
                    : answer_with(refusal, -RD_EALREADY_MEMBER, hello->id, "was taken up");
     }
     return membership_tombstone(m, hello->id, NULL)
-               ? answer_with(refusal, -RD_EREMOVED, hello->id, "was withdrawn, or the node was removed")
+               ? answer_with(refusal, -RD_EREMOVED, hello->id,
+                             "was withdrawn, or the node was removed")
                : answer_with(refusal, -RD_ENOT_FOUND, hello->id, "is not known here");
 }
 

@@ -1,5 +1,5 @@
 #include "core/node/internal.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 const struct uuid *node_member_store(const struct node *n, raft_id id)
 {
@@ -31,7 +31,8 @@ bool leaving_has_lapsed(const struct node *n, const struct peer_change *c)
 
 /* Returns true unless the leader has confirmed that the drain lasts. Only its answer counts,
  * because this node may not have applied the end of the lease yet. */
-bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct drain_renewal *l)
+bool leaving_is_unsure(const struct node *n, const struct peer_change *c,
+                       const struct drain_renewal *l)
 {
     return needs_drain(n, c) && n->now >= l->sure_until;
 }
@@ -69,7 +70,8 @@ void leaving_renew(struct node *n, const struct peer_change *c, struct drain_ren
 
 /* Records that the drain is safe for a quarter of the lease's remaining time. A TTL lasts at least
  * four election timeouts, and a leader works on a request for three. */
-void leaving_on_reply(const struct node *n, struct drain_renewal *l, const struct peer_leases *reply)
+void leaving_on_reply(const struct node *n, struct drain_renewal *l,
+                      const struct peer_leases *reply)
 {
     if (reply->process == n->config.process && reply->count && reply->items[0].seq == l->seq &&
         l->open_since) {

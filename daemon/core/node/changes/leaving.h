@@ -1,8 +1,8 @@
 /* leaving.h - keeps a member drained while this node asks for its removal.
  *
- * The client has drained the member by a flag with a short lease (core/state/own.h), and has then
- * seen it without locks. A handover may take minutes, and the client may be frozen. So this node
- * renews that lease, and asks a leader only while the drain is sure to last. */
+ * The client has drained the member by a flag with a short lease (core/state/internal_keys.h), and
+ * has then seen it without locks. A handover may take minutes, and the client may be frozen. So
+ * this node renews that lease, and asks a leader only while the drain is sure to last. */
 #ifndef RAFTD_CORE_NODE_CHANGES_LEAVING_H
 #define RAFTD_CORE_NODE_CHANGES_LEAVING_H
 
@@ -10,8 +10,8 @@
 
 struct node;
 
-struct drain_renewal {  /* the renewals of a drain's lease; starts zeroed */
-    uint64_t seq; /* these three describe the last renewal that was sent */
+struct drain_renewal { /* the renewals of a drain's lease; starts zeroed */
+    uint64_t seq;      /* these three describe the last renewal that was sent */
     raft_term term;
     mono_ms sent_at;
     mono_ms open_since; /* when that seq was first sent; 0 once it is answered */
@@ -22,11 +22,13 @@ struct drain_renewal {  /* the renewals of a drain's lease; starts zeroed */
  * if the drain is not confirmed to last. Both return false for a change without `drained_at`, and
  * once the member is removed. */
 bool leaving_has_lapsed(const struct node *n, const struct peer_change *c);
-bool leaving_is_unsure(const struct node *n, const struct peer_change *c, const struct drain_renewal *l);
+bool leaving_is_unsure(const struct node *n, const struct peer_change *c,
+                       const struct drain_renewal *l);
 
 /* Renews the lease that keeps the leaving member drained, if that is due. */
 void leaving_renew(struct node *n, const struct peer_change *c, struct drain_renewal *l);
-void leaving_on_reply(const struct node *n, struct drain_renewal *l, const struct peer_leases *reply);
+void leaving_on_reply(const struct node *n, struct drain_renewal *l,
+                      const struct peer_leases *reply);
 mono_ms leaving_deadline(const struct node *n, const struct drain_renewal *l);
 
 #endif

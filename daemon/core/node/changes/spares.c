@@ -34,8 +34,9 @@ bool node_voter_is_down(const struct node *n, const struct node_member_health *m
            (has_failed || m->silent_ms >= NODE_REBOOT_MS) && !is_in_maintenance(n, m->id);
 }
 
-/* Returns true if the silent voter probably runs, and only the leader cannot reach it. The links to a
- * process that hangs stay up, so they prove nothing if it also accepts the leader's connections. */
+/* Returns true if the silent voter probably runs, and only the leader cannot reach it. The links
+ * to a process that hangs stay up, so they prove nothing if it also accepts the leader's
+ * connections. */
 static bool is_reachable(const struct node *n, raft_id voter)
 {
     const struct node_peer *peer = known_find(n, voter);
@@ -123,7 +124,7 @@ static const char *obstacle_of(const struct node *n, const struct node_health *h
 
     if (!own.is_reported || own.is_drained) {
         return own.is_reported ? "is drained (raftctl undrain there ends that)"
-                           : "has not reported yet";
+                               : "has not reported yet";
     }
     if (lacks_application(n, voter, learner)) {
         return "lacks an application of that voter (starting it there is enough)";

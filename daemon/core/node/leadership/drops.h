@@ -10,7 +10,7 @@ struct node;
 
 struct member_drops {
     raft_id id;
-    raft_index session;     /* distinguishes members that were added with the same id */
+    raft_index session;         /* distinguishes members that were added with the same id */
     struct peer_drops reported; /* the ages are relative to `at` */
     mono_ms at;
 };

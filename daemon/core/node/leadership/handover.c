@@ -63,7 +63,8 @@ int handover_try(struct node *n, enum handover_reason reason, const struct raft_
     const bool joins = n->handover.current.phase == NODE_HANDOVER_UNDER_WAY;
     const int code = begin(n, request);
 
-    rd_assert(reason != HANDOVER_REASON_NONE && request->target == 0); /* a reason only limits the choice */
+    rd_assert(reason != HANDOVER_REASON_NONE &&
+              request->target == 0); /* a reason only limits the choice */
     if (code == 0 && !joins) {
         n->handover.current.reason = n->out.began.reason = reason;
         n->out.began.to = n->handover.current.target;
@@ -71,7 +72,8 @@ int handover_try(struct node *n, enum handover_reason reason, const struct raft_
     return code;
 }
 
-bool handover_delays_change(const struct node *n, const struct raft_change *c, mono_ms at_most_until)
+bool handover_delays_change(const struct node *n, const struct raft_change *c,
+                            mono_ms at_most_until)
 {
     return c->kind == RAFT_CHANGE_REMOVE && c->id == core_view(n).claims_from &&
            n->now < at_most_until;
@@ -194,7 +196,8 @@ static void await_successor(struct node *n)
     raft_id leader = successor(n, &view);
     if (leader) {
         bool again = leader == n->config.raft.id;
-        end_and_report(n, again ? -RD_ETRANSFER_FAILED : 0, leader, view.term, "this node was elected again");
+        end_and_report(n, again ? -RD_ETRANSFER_FAILED : 0, leader, view.term,
+                       "this node was elected again");
     } else if (node_is_removed(n) && view.term > n->handover.current.term) {
         removed_meanwhile(n, view.term);
     } else if (n->now >= n->handover.current.given_until) {
@@ -269,7 +272,8 @@ bool node_is_outranked(const struct node *n, const struct application *app, bool
     const bool counts = node_application_counts(n, app);
     const enum application_rank own = counts ? APPLICATION_OTHER : APPLICATION_TIMED;
 
-    if (!view.ends_programs || (counts && is_privileged) || !has_service_above(&n->hosts.table, own)) {
+    if (!view.ends_programs || (counts && is_privileged) ||
+        !has_service_above(&n->hosts.table, own)) {
         return false;
     }
     return peer_host_count(n->handover.current.host, own) ||

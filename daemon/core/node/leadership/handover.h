@@ -1,6 +1,6 @@
 /* handover.h - tracks a handover of this node's leadership, from the request until the successor
  * has committed an entry. A leader also hands over before the process stops, and for reasons of its
- * own (motives.h). */
+ * own (auto_handover.h). */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_HANDOVER_H
 #define RAFTD_CORE_NODE_LEADERSHIP_HANDOVER_H
 
@@ -65,7 +65,8 @@ bool handover_may_begin(const struct node *n);
 /* Returns true if a membership change should wait, because it removes a former leader that may
  * still report the end of its claims. After its removal that member has no link, so the application
  * would have to wait until the claims expire. */
-bool handover_delays_change(const struct node *n, const struct raft_change *c, mono_ms at_most_until);
+bool handover_delays_change(const struct node *n, const struct raft_change *c,
+                            mono_ms at_most_until);
 /* Records that `leader`, which leads `term`, is itself handing over. `leader` is 0 if it is
  * unknown. */
 void handover_on_next_handover(struct node *n, raft_id leader, raft_term term);

@@ -1,11 +1,12 @@
-/* hosts.h - builds the application table (table.h) from what the members report. A follower sends
- * its instance list with each request for the leader's report, and that report passes all lists on
- * (leader_report.h). The last list of a silent member is kept, even by a node that has never met
- * the member, because leaders with different tables could pass the leadership back and forth. */
+/* hosts.h - builds the application table (application_table.h) from what the members report. A
+ * follower sends its instance list with each request for the leader's report, and that report
+ * passes all lists on (leader_report.h). The last list of a silent member is kept, even by a node
+ * that has never met the member, because leaders with different tables could pass the leadership
+ * back and forth. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_HOSTS_H
 #define RAFTD_CORE_NODE_LEADERSHIP_HOSTS_H
 
-#include "core/node/leadership/table.h"
+#include "core/node/leadership/application_table.h"
 
 struct node;
 
@@ -14,16 +15,16 @@ enum { HOSTS_SOURCES = 8 };
 struct reported_host {
     raft_id id; /* 0 if this slot is free */
     struct peer_host host;
-    struct blob *instance_list;     /* its instance list (one reference); NULL if not reported */
-    mono_ms at;           /* when `host` and `row` were reported */
-    raft_term term;       /* the term that this node led at that time; 0 if it did not lead */
-    mono_ms steady_since; /* since when, in that term, it has asked in time and could write */
+    struct blob *instance_list; /* its instance list (one reference); NULL if not reported */
+    mono_ms at;                 /* when `host` and `row` were reported */
+    raft_term term;             /* the term that this node led at that time; 0 if it did not lead */
+    mono_ms steady_since;       /* since when, in that term, it has asked in time and could write */
 };
 
 struct hosts {
     struct reported_host reported[RAFT_MEMBERS_MAX];
     struct application_table table;
-    uint64_t change_count;                  /* counts the changes of `reported` */
+    uint64_t change_count;           /* counts the changes of `reported` */
     uint64_t sources[HOSTS_SOURCES]; /* the inputs from which the table was built */
 };
 

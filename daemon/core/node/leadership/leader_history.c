@@ -124,8 +124,8 @@ static void push(struct leader_history *c, struct leader_history_change change)
 
 /* Returns a history entry that says that no leader is known from `at_ms` on. */
 static struct leader_history_change leaderless_change(const struct leader_history *c,
-                                            enum leader_history_cause cause, raft_term term,
-                                            uint64_t at_ms)
+                                                      enum leader_history_cause cause,
+                                                      raft_term term, uint64_t at_ms)
 {
     return (struct leader_history_change){.at_ms = at_ms,
                                           .gap_ms = LEADER_HISTORY_NO_GAP,
@@ -225,8 +225,9 @@ static void record_absence(struct leader_history *c, const struct leader_history
     if (c->seen_at == 0) {
         bool is_clean = c->count == 0 || newest(c)->cause == LEADER_HISTORY_STOPPED;
 
-        push(c, leaderless_change(c, is_clean ? LEADER_HISTORY_STARTED : LEADER_HISTORY_STARTED_UNCLEAN,
-                        f->term, f->wall_ms));
+        push(c, leaderless_change(
+                    c, is_clean ? LEADER_HISTORY_STARTED : LEADER_HISTORY_STARTED_UNCLEAN, f->term,
+                    f->wall_ms));
         c->changed_at = f->now;
     } else if (was_paused(c, f)) {
         push_since(c, f, LEADER_HISTORY_PAUSED, c->seen_at);
@@ -308,7 +309,8 @@ static void record_leader(struct leader_history *c, const struct leader_history_
                     .previous = c->leader,
                     .cause = cause,
                     .subject = cause == LEADER_HISTORY_HANDED ? f->offer.subject : 0,
-                    .reason = cause == LEADER_HISTORY_HANDED ? f->offer.reason : HANDOVER_REASON_NONE});
+                    .reason =
+                        cause == LEADER_HISTORY_HANDED ? f->offer.reason : HANDOVER_REASON_NONE});
         c->changed_at = f->now;
     } else if (may_leave(c, f->now) && !f->is_linked) {
         /* No message announces that a leader stops, so the other members infer it from the lost
@@ -451,7 +453,8 @@ static void decode_reasons(struct leader_history *c, const uint8_t *data, struct
         return;
     }
     for (uint32_t i = 0; i < c->count; i++) {
-        c->ring[ring_index(c, i)].reason = reasons[i] < HANDOVER_REASONS ? reasons[i] : HANDOVER_REASON_NONE;
+        c->ring[ring_index(c, i)].reason =
+            reasons[i] < HANDOVER_REASONS ? reasons[i] : HANDOVER_REASON_NONE;
     }
     decode_names(c, rest);
 }

@@ -8,7 +8,7 @@
 #define RAFTD_CORE_NODE_LEADERSHIP_LEADER_HISTORY_H
 
 #include "base/buf.h"
-#include "core/node/leadership/table.h"
+#include "core/node/leadership/application_table.h"
 
 enum {
     LEADER_HISTORY_MAX = 256,           /* a further change replaces the oldest one */
@@ -102,10 +102,11 @@ struct leader_history {
 /* Returns the node whose link and disk the caller has to describe in the next struct
  * leader_history_facts, given the time and leader of those facts. */
 raft_id leader_history_subject(const struct leader_history *c, mono_ms now, raft_id leader);
-void leader_history_record(struct leader_history *c,
-                         /* Records any change of leadership that the facts show. Call it after each
+void leader_history_record(
+    struct leader_history *c,
+    /* Records any change of leadership that the facts show. Call it after each
                           * turn. */
-                         const struct leader_history_facts *f);
+    const struct leader_history_facts *f);
 /* Records in the history that this node has stopped. Call it after the last turn. */
 void leader_history_stop(struct leader_history *c, uint64_t wall_ms);
 

@@ -6,8 +6,8 @@
  * these requests is fresh.
  *
  * A report is dropped when the leader or its term changes, when a request for a client stays
- * unanswered, or after REPORT_MAX_AGE_TIMEOUTS election timeouts, because outdated numbers are worse than
- * none. */
+ * unanswered, or after REPORT_MAX_AGE_TIMEOUTS election timeouts, because outdated numbers are
+ * worse than none. */
 #include <stdio.h>
 
 #include "base/crc.h"
@@ -22,8 +22,8 @@ void report_init(struct node *n)
 
 void node_ask_progress(struct node *n, uint64_t token, mono_ms deadline)
 {
-    n->report.waiters =
-        mem_grow(n->report.waiters, n->report.count, &n->report.capacity, sizeof *n->report.waiters);
+    n->report.waiters = mem_grow(n->report.waiters, n->report.count, &n->report.capacity,
+                                 sizeof *n->report.waiters);
     n->report.waiters[n->report.count++] =
         (struct report_waiter){.token = token, .deadline = deadline};
 }
@@ -231,7 +231,8 @@ static void ask(struct node *n, raft_id leader, raft_term term)
         *output_send(n, leader) = (struct peer_msg){
             .type = PEER_PROGRESS_ASK,
             .progress_ask = {n->report.round, link_reports_own(n, report_from_leader(n, n->now)),
-                             applications_of_host(n), applications_instance_list(n), findings_to_report(n)}};
+                             applications_of_host(n), applications_instance_list(n),
+                             findings_to_report(n)}};
     }
 }
 

@@ -20,10 +20,10 @@ struct report_waiter { /* a client that waits for a fresh report */
 struct leader_report {
     struct report_waiter *waiters;
     uint32_t count, capacity;
-    uint64_t start;            /* random; the requests of this process have a higher seq */
-    uint64_t round;            /* seq of the last request */
+    uint64_t start;                /* random; the requests of this process have a higher seq */
+    uint64_t round;                /* seq of the last request */
     struct peer_progress received; /* the last report */
-    raft_id received_from;           /* its sender; 0 if there is no report, or it is outdated */
+    raft_id received_from;         /* its sender; 0 if there is no report, or it is outdated */
     mono_ms received_at;
     /* The leader, term and membership at the time of the last request for a report. */
     raft_id refreshed_by;
@@ -47,10 +47,11 @@ void report_turn(struct node *n);
 /* Makes the next request to the leader due now, so that the leader learns of local changes at
  * once. */
 void report_refresh_now(struct node *n);
-void report_on_link_lost(struct node *n,
-                 /* Handles the loss of the link to `peer`: requests for a report that were sent on
+void report_on_link_lost(
+    struct node *n,
+    /* Handles the loss of the link to `peer`: requests for a report that were sent on
                   * it are repeated. */
-                 raft_id peer);
+    raft_id peer);
 /* Cancels a client's wait for a fresh report. Returns false if no client with this token is
  * waiting. */
 bool report_cancel(struct node *n, uint64_t token);

@@ -9,7 +9,7 @@
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_PLACEMENT_H
 #define RAFTD_CORE_NODE_LEADERSHIP_PLACEMENT_H
 
-#include "core/node/leadership/table.h"
+#include "core/node/leadership/application_table.h"
 #include "core/raft/successor.h"
 
 enum { PLACEMENT_STAY_MS_MAX = 60000 }; /* longest pause between two tries */
@@ -17,11 +17,11 @@ enum { PLACEMENT_STAY_MS_MAX = 60000 }; /* longest pause between two tries */
 struct placement_facts {
     /* About the leader: */
     mono_ms led_ms;
-    uint32_t moves;   /* consecutive moves without a loss on the leader, for the back-off */
-    bool was_placed;   /* the placement rules gave it the leadership */
-    bool withholds_claims;  /* it has priority 0, and has given out no claim yet */
-    mono_ms retry_ms; /* time until it may retry after a failed handover */
-    mono_ms pace_ms;  /* time until it may move for an unprivileged application */
+    uint32_t moves;        /* consecutive moves without a loss on the leader, for the back-off */
+    bool was_placed;       /* the placement rules gave it the leadership */
+    bool withholds_claims; /* it has priority 0, and has given out no claim yet */
+    mono_ms retry_ms;      /* time until it may retry after a failed handover */
+    mono_ms pace_ms;       /* time until it may move for an unprivileged application */
     /* About the voter: */
     enum voter_verdict obstacle; /* takeover_obstacle() of the member itself */
     uint32_t vetoes;             /* one bit for each vetoing `enum voter_verdict` that applies */
@@ -39,7 +39,7 @@ struct placement {
 /* Decides whether the leadership should move to the member at this index of the table, and returns
  * the verdict with its reason. */
 struct placement placement_evaluate(const struct application_table *t, uint32_t member,
-                                 const struct placement_facts *f);
+                                    const struct placement_facts *f);
 /* Returns an application of the leader that an optional move to `member` would stop, or NULL if
  * there is none. */
 const struct table_column *placement_lacking(const struct application_table *t, uint32_t member,

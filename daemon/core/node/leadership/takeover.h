@@ -1,6 +1,6 @@
 /* takeover.h - the rule for whether a member can take over an application. The placement, the list
- * of problems, the views and `raftctl maintain` each gather the facts from their own source, and all
- * of them decide here. core/call/standby.h has the rule for locks.
+ * of problems, the views and `raftctl maintain` each gather the facts from their own source, and
+ * all of them decide here. core/call/standby.h has the rule for locks.
  *
  * Pure. Threads: any. Ownership: plain data. */
 #ifndef RAFTD_CORE_NODE_LEADERSHIP_TAKEOVER_H
@@ -21,8 +21,8 @@ struct takeover_facts {
     bool has_failed;       /* recently, or at its last start and without a repair since then */
 };
 
-/* Returns the first reason why the member cannot take over, or VOTER_NONE if it can. The reasons that
- * concern the member come first. */
+/* Returns the first reason why the member cannot take over, or VOTER_NONE if it can. The reasons
+ * that concern the member come first. */
 static inline enum voter_verdict takeover_obstacle(struct takeover_facts f)
 {
     return f.is_silent          ? VOTER_SILENT
@@ -36,7 +36,8 @@ static inline enum voter_verdict takeover_obstacle(struct takeover_facts f)
                                 : VOTER_NONE;
 }
 
-/* Describes an obstacle in words that follow the name of the member. Returns NULL for VOTER_NONE. */
+/* Describes an obstacle in words that follow the name of the member. Returns NULL for
+ * VOTER_NONE. */
 static inline const char *takeover_obstacle_text(enum voter_verdict obstacle)
 {
     static const char *const texts[VOTER_VERDICTS] = {

@@ -1,7 +1,7 @@
 #include "base/minmax.h"
 #include "base/ttl.h"
 #include "core/node/internal.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 enum {
     TTL_MIN_TIMEOUTS = 4,
@@ -346,8 +346,10 @@ static void answer_item(struct node *n, struct peer_lease *item)
     const struct state_lease *lease = state_lease(n->state, item->id);
     mono_ms now = lease_clock(n);
 
-    *item = (struct peer_lease){
-        .seq = item->seq, .id = item->id, .renews = item->renews, .binds_later_leaders = item->binds_later_leaders};
+    *item = (struct peer_lease){.seq = item->seq,
+                                .id = item->id,
+                                .renews = item->renews,
+                                .binds_later_leaders = item->binds_later_leaders};
     item->is_outdated = lease_predates_loss(n->state, item->id);
     item->is_evicted = lease_is_evicted(n->state, item->id);
     if (!lease || lease->ended || (item->renews && item->is_evicted)) {

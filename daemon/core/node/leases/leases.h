@@ -22,10 +22,10 @@ struct lease_ask {
 struct leases {
     raft_term term;    /* the term in which this node leads; 0 if it does not lead */
     mono_ms paused_ms; /* how far the clock of the leases is behind the node's clock */
-    bool is_timing;       /* the first entry of the term was applied, so the leases' time runs */
+    bool is_timing;    /* the first entry of the term was applied, so the leases' time runs */
     mono_ms since;     /* when that entry was applied */
-    mono_ms stopwatch_at_start;   /* the same moment on the clock of the stopwatches */
-    uint64_t first_untimed_id;   /* leases from this id on may have no timer yet; 0: all have one */
+    mono_ms stopwatch_at_start; /* the same moment on the clock of the stopwatches */
+    uint64_t first_untimed_id;  /* leases from this id on may have no timer yet; 0: all have one */
     struct timers timers;
     uint32_t revoking;      /* revocations that this leader has proposed and not applied yet */
     mono_ms retry_at;       /* a revocation was refused: no other one before this time */
@@ -36,7 +36,7 @@ struct leases {
     bool has_to_log;    /* an answer waits for an entry that can be proposed now */
     mono_ms read_at;    /* when all stopwatches were last logged */
     raft_index read_to; /* the log's index at that time; 0 if a member gets a later snapshot */
-    uint64_t next_reading_id;    /* the next readings begin with this id */
+    uint64_t next_reading_id; /* the next readings begin with this id */
 };
 
 /* Stops the leases' clock for a pause of the process. Called when a turn begins, `gap` ms after the

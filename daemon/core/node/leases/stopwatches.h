@@ -25,9 +25,9 @@
 struct node;
 
 enum stopwatch_noop_kind { /* the first byte of a no-op's payload; it is stored */
-                      STOPWATCH_START = 1,
-                      STOPWATCH_RENEWED = 2, /* the ids follow, each as u64 */
-                      STOPWATCH_GIVEN_UP = 3,
+                           STOPWATCH_START = 1,
+                           STOPWATCH_RENEWED = 2, /* the ids follow, each as u64 */
+                           STOPWATCH_GIVEN_UP = 3,
 };
 
 struct stopwatch_start {

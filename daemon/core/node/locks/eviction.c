@@ -1,7 +1,7 @@
 #include "core/node/locks/eviction.h"
 
-#include "core/node/locks/contest.h"
-#include "core/state/own.h"
+#include "core/node/locks/lock_queue.h"
+#include "core/state/internal_keys.h"
 #include "core/state/permit.h"
 
 struct blob *eviction_txn(const struct state_kv *holder)
@@ -11,7 +11,8 @@ struct blob *eviction_txn(const struct state_kv *holder)
 
     state_txn_init(&txn);
     lock_queue_require(holder, &txn);
-    txn.ops[txn.ops_count++] = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, holder->lease, &key);
+    txn.ops[txn.ops_count++] =
+        candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, holder->lease, &key);
     return state_txn_blob(&txn);
 }
 
@@ -26,7 +27,8 @@ static bool detect_candidate(void *is_candidate, const struct state_kv *kv)
 static void evict_if_candidate(struct state *state, uint64_t lease, struct state_rows *rows)
 {
     struct internal_key key;
-    const struct state_op put = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, lease, &key);
+    const struct state_op put =
+        candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, lease, &key);
     bool is_candidate = false;
 
     state_each_leased(state, lease, detect_candidate, &is_candidate);

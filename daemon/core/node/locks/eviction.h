@@ -1,7 +1,8 @@
 /* eviction.h - takes a lock from a holder that may still run.
  *
- * Nothing is deleted: the leader only refuses to renew the holder's lease (core/state/own.h). So
- * the lock moves when the holder releases it, or when its lease expires, and both are safe.
+ * Nothing is deleted: the leader only refuses to renew the holder's lease
+ * (core/state/internal_keys.h). So the lock moves when the holder releases it, or when its lease
+ * expires, and both are safe.
  *
  * Threads: that of the state. Ownership: the caller gets one reference to the transaction. */
 #ifndef RAFTD_CORE_NODE_LOCKS_EVICTION_H

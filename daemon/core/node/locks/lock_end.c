@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 static const char absent_key[] = INTERNAL_PREFIX "end";
 enum { ABSENT_KEY_SIZE = sizeof absent_key - 1 };

@@ -38,7 +38,7 @@ struct blob *lock_end_txn_with_facts(const struct state_op *revoke, enum lock_en
  * none. */
 struct instance_facts lock_end_facts(const struct state_command *command);
 /* Returns why a holder left, according to the log entry that ended it. Never returns MOVED or
- * EVICTED, which are known only from the flags of the lease (core/state/own.h). */
+ * EVICTED, which are known only from the flags of the lease (core/state/internal_keys.h). */
 enum lock_end lock_end_of(const struct state_command *command);
 
 #endif

@@ -6,11 +6,11 @@
 #include "base/mem.h"
 #include "base/minmax.h"
 #include "base/password.h"
-#include "core/node/locks/lock_verdict.h"
+#include "core/node/locks/lock_analysis.h"
 #include "core/state/forgotten.h"
-#include "core/state/notes.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 #include "core/state/runs.h"
+#include "core/state/status_record.h"
 
 enum { FLOOR_MS = 60 * 1000 };
 
@@ -122,8 +122,8 @@ static void drop_log(struct lock_history *h, struct lock_record *r)
     drop_if_unused(h, r);
 }
 
-/* Returns the threshold of lock_analysis_recency() above which a log is kept regardless of its score.
- * At most LOCK_HISTORY_LATEST logs are above it, including a new log with `new_claim`. */
+/* Returns the threshold of lock_analysis_recency() above which a log is kept regardless of its
+ * score. At most LOCK_HISTORY_LATEST logs are above it, including a new log with `new_claim`. */
 static uint64_t recency_threshold(const struct lock_history *h, uint64_t new_claim)
 {
     uint64_t best[LOCK_HISTORY_LATEST + 1] = {new_claim}; /* the greatest first */
@@ -231,7 +231,8 @@ static bool had_flag(const struct state *state, enum candidate_flag mark, uint64
            state_has_deleted(state, op.key, op.key_size);
 }
 
-static void explain_end(const struct lock_record *r, const struct history_event *e, struct lock_change *out)
+static void explain_end(const struct lock_record *r, const struct history_event *e,
+                        struct lock_change *out)
 {
     enum lock_end end = lock_end_of(e->command);
     const struct instance_facts facts = lock_end_facts(e->command);
@@ -243,7 +244,8 @@ static void explain_end(const struct lock_record *r, const struct history_event 
     out->cause = (uint8_t)(out->was_killed ? LOCK_END_STOPPED : end);
     if (had_flag(e->state, CANDIDATE_FLAG_EVICTED, r->lease)) {
         out->cause = LOCK_END_EVICTED;
-    } else if (!lock_analysis_is_failure(out) && had_flag(e->state, CANDIDATE_FLAG_ASKED, r->lease)) {
+    } else if (!lock_analysis_is_failure(out) &&
+               had_flag(e->state, CANDIDATE_FLAG_ASKED, r->lease)) {
         out->cause = LOCK_END_MOVED;
     }
 }
@@ -301,7 +303,8 @@ static void begin_log(struct lock_record *r, const struct state_kv *holder, uint
     }
 }
 
-static void take_holder(struct lock_record *r, const struct history_event *e, const struct state_kv *holder)
+static void take_holder(struct lock_record *r, const struct history_event *e,
+                        const struct state_kv *holder)
 {
     const struct state_lease *lease = state_lease(e->state, holder->lease);
     const struct candidate_flags marks =
@@ -319,8 +322,9 @@ static void take_holder(struct lock_record *r, const struct history_event *e, co
     r->member = marks.member;
     r->reports_stops = marks.yields;
     r->is_service =
-        lease && status_record_find(e->state, cursor_over(r->name, r->name_size), holder->lease).flags &
-                     CANDIDATE_SERVICE;
+        lease &&
+        status_record_find(e->state, cursor_over(r->name, r->name_size), holder->lease).flags &
+            CANDIDATE_SERVICE;
 }
 
 static bool is_run_once(const struct state *state, const struct lock_record *r)
@@ -357,7 +361,8 @@ static void retract_holder(struct lock_change *begin, struct lock_change *end)
                                   .cause = begin->cause};
 }
 
-static void record_change(struct lock_record *r, const struct history_event *e, const struct state_kv *holder)
+static void record_change(struct lock_record *r, const struct history_event *e,
+                          const struct state_kv *holder)
 {
     struct lock_change change = {.at_ms = e->at_ms,
                                  .fence = holder->create_revision,
@@ -397,7 +402,8 @@ static void record_change(struct lock_record *r, const struct history_event *e, 
 
 /* Finishes an update of a record's log. A log that is new (`had_log` is false) is dropped again
  * unless make_room() finds space for it. */
-static void finish_log_update(struct lock_history *h, struct lock_record *r, bool had_log, uint64_t now_ms)
+static void finish_log_update(struct lock_history *h, struct lock_record *r, bool had_log,
+                              uint64_t now_ms)
 {
     uint64_t score = lock_analysis_score(r, now_ms);
 
@@ -413,8 +419,8 @@ static void finish_log_update(struct lock_history *h, struct lock_record *r, boo
     h->edits++;
 }
 
-static void update_record(struct lock_history *h, const struct history_event *e, const uint8_t *name,
-                   uint16_t name_size)
+static void update_record(struct lock_history *h, const struct history_event *e,
+                          const uint8_t *name, uint16_t name_size)
 {
     const struct state_lock_queue line = state_lock_queue(e->state, name, name_size);
     struct lock_record *r = find(h, name, name_size);
@@ -526,8 +532,8 @@ static bool awaits_search(const struct lock_history *h, struct cursor name)
     return !r || !r->fence;
 }
 
-/* Returns the first record from `r` on whose lock is held, or NULL. update_record() may free the record of
- * any free lock, so only a held one is safe as the next record of an iteration. */
+/* Returns the first record from `r` on whose lock is held, or NULL. update_record() may free the
+ * record of any free lock, so only a held one is safe as the next record of an iteration. */
 static struct lock_record *first_held(struct lock_record *r)
 {
     while (r && !r->fence) {

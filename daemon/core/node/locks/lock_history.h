@@ -47,12 +47,12 @@ struct lock_change {
     /* What the previous holder reported about its failure, or NULL. The log owns it. */
     struct instance_facts *failure;
     /* These four are not stored: */
-    uint64_t local_ms; /* `at_ms` by this node's present clock; 0 if not known yet */
-    uint64_t revision; /* revision of the entry, the same on all members; 0 if unknown */
-    bool was_service;  /* the previous holder had a lock file */
-    bool reported_stops;     /* the previous holder could distinguish a stop from the end of its work */
-    raft_id member;    /* the member of the holder; 0 if unknown */
-    raft_id previous;  /* the member of the previous holder */
+    uint64_t local_ms;   /* `at_ms` by this node's present clock; 0 if not known yet */
+    uint64_t revision;   /* revision of the entry, the same on all members; 0 if unknown */
+    bool was_service;    /* the previous holder had a lock file */
+    bool reported_stops; /* the previous holder could distinguish a stop from the end of its work */
+    raft_id member;      /* the member of the holder; 0 if unknown */
+    raft_id previous;    /* the member of the previous holder */
     uint8_t cause;
     bool is_evicted; /* the holder was evicted while it waited, so it does not run */
     bool was_killed; /* the previous holder needed SIGKILL in a planned move */
@@ -94,8 +94,8 @@ struct lock_log {
     bool has_hole;              /* the lock is free, and may have had holders that were not seen */
     bool is_abandoned;          /* the lock is free, and seems to be that of a service */
     uint64_t holders, failures; /* counts of new and of failed holders since this process began */
-    uint32_t unlogged;            /* number of newest changes that lock_news.h has not handled */
-    mono_ms log_limit_until;         /* the rate limit of lock_news.h for this lock */
+    uint32_t unlogged;          /* number of newest changes that lock_news.h has not handled */
+    mono_ms log_limit_until;    /* the rate limit of lock_news.h for this lock */
 };
 
 struct lock_record {
@@ -107,10 +107,10 @@ struct lock_record {
     uint64_t busy_ms;      /* when the lock last ceased to be free */
     uint64_t ttl_ms;
     raft_id member;
-    uint8_t cause;   /* cause of the last change */
-    bool reports_stops;   /* the holder distinguishes a stop from the end of its work */
-    bool is_service; /* the holder has a lock file */
-    bool had_waiter; /* a candidate has waited since `busy_ms` */
+    uint8_t cause;      /* cause of the last change */
+    bool reports_stops; /* the holder distinguishes a stop from the end of its work */
+    bool is_service;    /* the holder has a lock file */
+    bool had_waiter;    /* a candidate has waited since `busy_ms` */
     uint16_t name_size;
     uint8_t name[];
 };
@@ -131,10 +131,11 @@ struct lock_history {
     bool is_current;   /* it was compared with the state, and has seen each entry since */
     struct lock_search search;
     uint64_t clock_offset; /* the wall clock minus the monotonic clock; 0: not known */
-    bool has_local_times;         /* each change has its `local_ms` */
+    bool has_local_times;  /* each change has its `local_ms` */
     uint64_t edits;        /* grows whenever a log changes */
-    uint64_t unlogged;       /* changes that lock_news.h cannot report, because no log has them */
-    uint64_t min_score, min_score_until_ms; /* cached lowest score of a droppable log, and its expiry */
+    uint64_t unlogged;     /* changes that lock_news.h cannot report, because no log has them */
+    uint64_t min_score,
+        min_score_until_ms; /* cached lowest score of a droppable log, and its expiry */
 };
 
 void lock_history_done(struct lock_history *h);

@@ -81,9 +81,10 @@ static void put_record(const struct lock_record *r, uint32_t most, struct buf *o
     buf_put_u64(out, r->busy_ms);
     buf_put_u64(out, r->ttl_ms);
     buf_put_u64(out, log->first_ms);
-    buf_put_u8(out, (uint8_t)((log->is_cut || first ? IS_CUT : 0) | (log->has_hole ? HAS_HOLE : 0) |
-                              (log->is_abandoned ? IS_ABANDONED : 0) |
-                              (r->reports_stops ? SAYS_WHY : 0) | (r->had_waiter ? HAD_WAITER : 0)));
+    buf_put_u8(out,
+               (uint8_t)((log->is_cut || first ? IS_CUT : 0) | (log->has_hole ? HAS_HOLE : 0) |
+                         (log->is_abandoned ? IS_ABANDONED : 0) |
+                         (r->reports_stops ? SAYS_WHY : 0) | (r->had_waiter ? HAD_WAITER : 0)));
     buf_put_u8(out, (uint8_t)(log->count - first));
     for (uint32_t i = first; i < log->count; i++) {
         put_change(&log->changes[i], out);

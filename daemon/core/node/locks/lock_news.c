@@ -1,7 +1,7 @@
 #include "core/node/locks/lock_news.h"
 
 #include "base/minmax.h"
-#include "core/node/locks/lock_verdict.h"
+#include "core/node/locks/lock_analysis.h"
 
 /* Returns the earliest time at which a rate limit allows another log line. `until` is the limit's
  * state: the time until which the lines so far are paid for. */
@@ -25,7 +25,7 @@ static bool is_important(const struct lock_record *r)
 /* Logs the pending changes of one lock, as far as the rate limits allow. Returns when the rest can
  * be logged, or UINT64_MAX if none is left. */
 static mono_ms log_lock_changes(struct lock_news *news, const struct lock_record *r, mono_ms now,
-                         lock_news_cb *cb, void *arg)
+                                lock_news_cb *cb, void *arg)
 {
     struct lock_log *log = r->log;
     mono_ms *all = &news->log_limit_until[is_important(r)];
@@ -50,7 +50,7 @@ static mono_ms log_lock_changes(struct lock_news *news, const struct lock_record
 }
 
 void lock_news_log(struct lock_news *news, struct lock_history *h, mono_ms now, lock_news_cb *cb,
-                    void *arg)
+                   void *arg)
 {
     uint32_t first = news->next;
     mono_ms due = UINT64_MAX;

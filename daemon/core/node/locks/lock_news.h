@@ -19,10 +19,10 @@ enum {
 
 struct lock_news {
     mono_ms log_limit_until[2]; /* the shared limits: ordinary locks, then important ones */
-    mono_ms counted_until; /* the rate limit of lock_news_left_out() */
-    mono_ms due;           /* when a pending change can be logged; 0 if none is pending */
-    uint64_t edits;        /* the history's `edits` at the last call */
-    uint32_t next;         /* the lock that is first in the next call */
+    mono_ms counted_until;      /* the rate limit of lock_news_left_out() */
+    mono_ms due;                /* when a pending change can be logged; 0 if none is pending */
+    uint64_t edits;             /* the history's `edits` at the last call */
+    uint32_t next;              /* the lock that is first in the next call */
 };
 
 /* Logs one change of a lock. `left_out` is the number of changes of this lock directly before it
@@ -30,7 +30,7 @@ struct lock_news {
 typedef void lock_news_cb(void *arg, const struct lock_record *r, const struct lock_change *change,
                           uint32_t left_out);
 void lock_news_log(struct lock_news *news, struct lock_history *h, mono_ms now, lock_news_cb *cb,
-                    void *arg);
+                   void *arg);
 /* Returns and resets the number of changes that could not be logged because their lock's log was
  * dropped. Returns a nonzero count at most once per LOCK_NEWS_EVERY_MS. */
 uint64_t lock_news_left_out(struct lock_news *news, struct lock_history *h, mono_ms now);

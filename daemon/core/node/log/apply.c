@@ -55,7 +55,8 @@ static uint32_t apply_command(struct node *n, const struct raft_entry *e)
     struct node_write_slot *own = writes_find(n, e->index, &command.request);
     state_apply(n->state, e->index, e->term, e->data->data, e->data->size, &result,
                 checkpoint_rows(n), own ? own->results : NULL);
-    lock_history_applied(n->locks, n->state, &command, e->index > n->view_at_start.last ? n->wall_ms : 0);
+    lock_history_applied(n->locks, n->state, &command,
+                         e->index > n->view_at_start.last ? n->wall_ms : 0);
     stopwatches_applied(n);
     leases_applied(n);
     keepalives_applied(n);

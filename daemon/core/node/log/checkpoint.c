@@ -2,7 +2,7 @@
 #include "core/node/internal.h"
 
 #include "base/minmax.h"
-#include "core/state/saved.h"
+#include "core/state/saved_history.h"
 
 /* ---- Restart ---- */
 
@@ -14,8 +14,8 @@ int node_restore_row(struct node *n, const void *key, size_t key_size, const voi
 
 int node_restore_applied(struct node *n, const struct state_position *position)
 {
-    int code =
-        state_load_done(n->state, position->at.index, position->at.term, position->revision, position->digest);
+    int code = state_load_done(n->state, position->at.index, position->at.term, position->revision,
+                               position->digest);
 
     code = code ? code : raft_restore_applied(n->raft, &position->at, position->installed);
     n->checkpoint.index = code ? 0 : position->at.index;
@@ -124,7 +124,7 @@ bool node_checkpoint_wanted(const struct node *n)
 struct state_position node_applied_position(struct node *n)
 {
     struct state_position position = {.revision = state_revision(n->state),
-                             .digest = state_digest(n->state)};
+                                      .digest = state_digest(n->state)};
 
     raft_point_get(n->raft, state_index(n->state), &position.at);
     return position;
@@ -196,7 +196,8 @@ void node_checkpoint_failed(struct node *n)
     n->checkpoint.under_way = false;
     /* There is one checkpoint at a time, so if the current snapshot has parts, this part belongs to
      * it. */
-    if (n->checkpoint.current.is_staged ? n->snapshot_in.has_parts : snapshot_receive_is_installing(n)) {
+    if (n->checkpoint.current.is_staged ? n->snapshot_in.has_parts
+                                        : snapshot_receive_is_installing(n)) {
         snapshot_receive_failed(n);
     } else if (!n->checkpoint.current.is_staged) {
         state_rows_append(rows, &n->checkpoint.rows);

@@ -6,7 +6,7 @@
 #include "core/node/node.h"
 
 struct checkpoint {
-    struct state_rows rows;      /* changed since the checkpoint under way, or since the last one */
+    struct state_rows rows; /* changed since the checkpoint under way, or since the last one */
     struct node_checkpoint current; /* the checkpoint under way */
     bool under_way;
     bool has_staged;     /* the disk may have staged rows */

@@ -64,7 +64,8 @@ static void open_reader(struct node *n)
     struct snapshot_load *l = &n->load;
     struct state_position found = {0};
 
-    l->reader = n->snapshots_out.source.open(n->snapshots_out.source.arg, n->config.raft.id, &found);
+    l->reader =
+        n->snapshots_out.source.open(n->snapshots_out.source.arg, n->config.raft.id, &found);
     raft_point_done(&found.at); /* the digest shows whether these are the right rows */
     if (l->reader) {
         l->state = state_new();
@@ -87,7 +88,7 @@ static void read_piece(struct node *n)
 
     piece->size = 0;
     const int more = n->snapshots_out.source.read(n->snapshots_out.source.arg, l->reader,
-                                             n->config.piece_bytes_max, piece);
+                                                  n->config.piece_bytes_max, piece);
     if (more == -RD_ENOT_READY) { /* the source has closed these rows: begin again */
         close_reader(n);
         snapshot_load_discard(n, l->state);
@@ -116,7 +117,8 @@ void snapshot_load_turn(struct node *n)
         l->unneeded = NULL;
         snapshot_load_discard(n, unneeded);
     }
-    if (!l->position || l->unneeded || !n->snapshots_out.source.open || (!l->reader && n->now < l->due)) {
+    if (!l->position || l->unneeded || !n->snapshots_out.source.open ||
+        (!l->reader && n->now < l->due)) {
         return;
     }
     l->due = n->now;
@@ -139,9 +141,9 @@ struct state *snapshot_load_take(struct node *n)
 
 mono_ms snapshot_load_deadline(const struct node *n)
 {
-    return n->load.unneeded                          ? n->now
+    return n->load.unneeded                                   ? n->now
            : n->load.position && n->snapshots_out.source.open ? n->load.due
-                                                     : UINT64_MAX;
+                                                              : UINT64_MAX;
 }
 
 void snapshot_load_close(struct node *n)

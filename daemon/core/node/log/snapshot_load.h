@@ -1,5 +1,5 @@
-/* snapshot_load.h - replaces the state in memory by a snapshot that is on disk already, in short steps,
- * and without having both in memory. */
+/* snapshot_load.h - replaces the state in memory by a snapshot that is on disk already, in short
+ * steps, and without having both in memory. */
 #ifndef RAFTD_CORE_NODE_LOG_SNAPSHOT_LOAD_H
 #define RAFTD_CORE_NODE_LOG_SNAPSHOT_LOAD_H
 
@@ -7,8 +7,8 @@
 
 struct snapshot_load {
     const struct state_position *position; /* identifies the rows to load; NULL if there are none */
-    void *reader;                 /* opened at the node's source; NULL if not open */
-    struct state *state;          /* the rows that were read so far */
+    void *reader;                          /* opened at the node's source; NULL if not open */
+    struct state *state;                   /* the rows that were read so far */
     bool is_complete;
     /* time of the next step; UINT64_MAX while it waits for the disk, whose answer causes a turn */
     mono_ms due;

@@ -1,16 +1,16 @@
 /* The snapshot that this node receives.
  *
- * Pieces after a missing one are held. The rows are staged on disk in parts, and checked as a whole.
- * One transaction then makes them the rows of the state, and only after that the log starts again
- * after the snapshot. Until that transaction this node's own data is unchanged, so an incomplete
- * snapshot can be dropped at any time (traps 39 to 42).
+ * Pieces after a missing one are held. The rows are staged on disk in parts, and checked as a
+ * whole. One transaction then makes them the rows of the state, and only after that the log starts
+ * again after the snapshot. Until that transaction this node's own data is unchanged, so an
+ * incomplete snapshot can be dropped at any time (traps 39 to 42).
  *
  * Beside a small state, the new one is built in memory as the rows arrive. Beside a large one,
  * snapshot_load.c builds it from the disk, after that transaction. */
 #include "base/minmax.h"
 #include "core/node/internal.h"
 #include "core/state/audit.h"
-#include "core/state/saved.h"
+#include "core/state/saved_history.h"
 #include "core/state/stream.h"
 
 enum {
@@ -143,7 +143,8 @@ static int check_digest(struct snapshot_receive *in)
     if (in->audit) {
         return audit_matches(in->audit, position->revision, position->digest) ? 0 : -RD_ECORRUPT;
     }
-    return state_load_done(in->state, position->at.index, position->at.term, position->revision, position->digest);
+    return state_load_done(in->state, position->at.index, position->at.term, position->revision,
+                           position->digest);
 }
 
 static int take_piece(struct node *n, const struct node_piece *p)
@@ -298,7 +299,8 @@ bool snapshot_receive_has_part(const struct node *n)
 
 bool snapshot_receive_is_installing(const struct node *n)
 {
-    return n->snapshot_in.phase == NODE_INCOMING_WRITING || n->snapshot_in.phase == NODE_INCOMING_LOADING;
+    return n->snapshot_in.phase == NODE_INCOMING_WRITING ||
+           n->snapshot_in.phase == NODE_INCOMING_LOADING;
 }
 
 static bool can_answer(const struct node *n)
@@ -380,8 +382,9 @@ raft_index snapshot_receive_install(struct node *n)
     writes_installed(n, in->position.at.index);
     trim_forget(n);
     in->phase = NODE_INCOMING_RECEIVING; /* so that snapshot_receive_drop() accepts it */
-    core_step(n, &(struct raft_event){.type = RAFT_EV_INSTALLED,
-                                      .snapshot = {.message = &in->last, .point = &in->position.at}});
+    core_step(n,
+              &(struct raft_event){.type = RAFT_EV_INSTALLED,
+                                   .snapshot = {.message = &in->last, .point = &in->position.at}});
     snapshot_receive_drop(n);
     /* The removal of this node is part of the snapshot, and perhaps its last writes are, too. */
     if (node_is_removed(n)) {

@@ -33,10 +33,10 @@ struct outgoing_snapshot { /* the snapshot for one member */
     /* since when messages may be lost, so that sending waits for an answer; 0 once the receiver has
      * answered */
     mono_ms lost_at;
-    mono_ms heard;       /* time of the last answer or probe */
+    mono_ms heard;            /* time of the last answer or probe */
     mono_ms probe_timeout_ms; /* without an answer for this time, ask again */
-    mono_ms retry_at;    /* not begun: no attempt before this time */
-    uint32_t failures;   /* each one doubles the time until the next attempt */
+    mono_ms retry_at;         /* not begun: no attempt before this time */
+    uint32_t failures;        /* each one doubles the time until the next attempt */
     /* the receiver's process was sent a snapshot, and has not installed or refused it */
     bool is_receiving;
     uint32_t deaths; /* how many of the receiver's processes have died in that state */

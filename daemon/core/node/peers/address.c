@@ -14,9 +14,9 @@
 #include "base/units.h"
 #include "core/node/internal.h"
 
-/* After DIAL_TIMEOUT_MIN_MS without a link, another address is tried. For the most likely address this
- * timeout grows fourfold each time, up to the maximum. It stays short while another member reports
- * an address, because the member may well be there. */
+/* After DIAL_TIMEOUT_MIN_MS without a link, another address is tried. For the most likely address
+ * this timeout grows fourfold each time, up to the maximum. It stays short while another member
+ * reports an address, because the member may well be there. */
 enum {
     DIAL_TIMEOUT_MIN_MS = 1000,
     DIAL_TIMEOUT_REPORTED_MS = 4000,
@@ -143,8 +143,8 @@ static bool may_have_moved(const struct node *n, raft_id id)
 {
     const struct node_peer *peer = known_find(n, id);
 
-    return reported_address(n, id)[0] ||
-           (peer && (peer->last_hello_at >= peer->link_lost_at || peer->heard > peer->link_lost_at));
+    return reported_address(n, id)[0] || (peer && (peer->last_hello_at >= peer->link_lost_at ||
+                                                   peer->heard > peer->link_lost_at));
 }
 
 /* Returns true if the member is being dialed at its most likely address: where it last answered, or
@@ -160,8 +160,9 @@ static bool dials_likeliest_address(const struct node *n, const struct node_addr
 
 static uint32_t dial_timeout(const struct node *n, const struct node_address *w)
 {
-    return reported_address(n, w->id)[0] && w->timeout_ms > DIAL_TIMEOUT_REPORTED_MS ? DIAL_TIMEOUT_REPORTED_MS
-                                                                          : w->timeout_ms;
+    return reported_address(n, w->id)[0] && w->timeout_ms > DIAL_TIMEOUT_REPORTED_MS
+               ? DIAL_TIMEOUT_REPORTED_MS
+               : w->timeout_ms;
 }
 
 void address_failed(struct node *n, raft_id id, bool is_unresolved)
@@ -237,7 +238,8 @@ static const char *unlisted_link_address(const struct node *n, const struct raft
 {
     const struct node_peer *peer = known_find(n, member->id);
 
-    return peer && peer->up && strcmp(peer->link_address, member->address) != 0 ? peer->link_address : "";
+    return peer && peer->up && strcmp(peer->link_address, member->address) != 0 ? peer->link_address
+                                                                                : "";
 }
 
 bool address_works(const struct node *n, const struct raft_member *member)
@@ -349,7 +351,7 @@ static void dial_changed_addresses(struct node *n)
  * membership. A report counts only while our link to `by` is up, because it may be outdated
  * otherwise. */
 static bool reaches_at(const struct node *n, raft_id by, const struct raft_member *member,
-                  const char *address)
+                       const char *address)
 {
     const struct node_peer *peer = known_find(n, by);
     const char *found = by == n->config.raft.id ? unlisted_link_address(n, member)
@@ -360,7 +362,7 @@ static bool reaches_at(const struct node *n, raft_id by, const struct raft_membe
 }
 
 static bool all_others_reach_at(const struct node *n, const struct raft_membership *m,
-                            const struct raft_member *member, const char *address)
+                                const struct raft_member *member, const char *address)
 {
     for (uint32_t i = 0; i < m->members_count; i++) {
         if (&m->members[i] != member && !membership_is_invitation(&m->members[i].store) &&
@@ -388,7 +390,8 @@ static bool has_moved(const struct node *n, const struct raft_membership *m,
                       const struct raft_member *member, const char *address)
 {
     return address[0] && !membership_is_invitation(&member->store) &&
-           (is_single(m) ? m->index <= n->view_at_start.last : all_others_reach_at(n, m, member, address));
+           (is_single(m) ? m->index <= n->view_at_start.last
+                         : all_others_reach_at(n, m, member, address));
 }
 
 void address_turn(struct node *n)

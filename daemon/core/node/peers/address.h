@@ -10,10 +10,10 @@ struct node;
 enum { NODE_ADDRESSES_MAX = RAFT_MEMBERS_MAX + RAFT_VOTERS_MAX };
 
 enum node_place {
-    NODE_PLACE_LISTED,   /* in the membership, or else in the configuration */
-    NODE_PLACE_ADVERTISED,     /* in the member's own hello */
-    NODE_PLACE_REPORTED,     /* in another member's hello, which reaches it there */
-    NODE_PLACE_ANSWERED, /* the address of its last link */
+    NODE_PLACE_LISTED,     /* in the membership, or else in the configuration */
+    NODE_PLACE_ADVERTISED, /* in the member's own hello */
+    NODE_PLACE_REPORTED,   /* in another member's hello, which reaches it there */
+    NODE_PLACE_ANSWERED,   /* the address of its last link */
     NODE_PLACES
 };
 
@@ -21,7 +21,7 @@ struct node_address { /* which address is dialed for one member or founder */
     raft_id id;
     enum node_place place; /* the source of the address that is dialed */
     mono_ms since;         /* when dialing there began, or the link was lost */
-    uint32_t timeout_ms;  /* without a link for this time, the next address is tried */
+    uint32_t timeout_ms;   /* without a link for this time, the next address is tried */
     uint32_t listed;       /* CRC32C of the address in the membership; 0: not known */
     bool is_unresolved;    /* the last failed dial could not resolve its name */
 };
@@ -30,7 +30,7 @@ struct dial_table {
     struct node_address items[NODE_ADDRESSES_MAX];
     uint32_t count;
     raft_index index; /* of the membership that was compared last */
-    uint64_t edits;    /* changes when another address is dialed */
+    uint64_t edits;   /* changes when another address is dialed */
 };
 
 /* Returns the address at which to dial the member now. `listed` is its address in the membership or
@@ -52,7 +52,8 @@ bool address_works(const struct node *n, const struct raft_member *member);
 /* Adds to our hello the members that this node reaches at a different address than the membership
  * lists. */
 void address_fill_hello(const struct node *n, struct peer_hello *hello);
-/* Mixes the addresses that address_fill_hello() reports into the given hash, and returns the result. */
+/* Mixes the addresses that address_fill_hello() reports into the given hash, and returns the
+ * result. */
 uint64_t address_fingerprint(const struct node *n, uint64_t hash);
 /* Dials members at their new addresses. If this node leads, also corrects the address of a moved
  * member in the membership. */

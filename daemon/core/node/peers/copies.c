@@ -52,8 +52,8 @@ void copies_link_up(struct node *n, const struct peer_hello *hello)
     at = at < NODE_ADDRESSES_MAX ? at : unlisted_row(n);
     c->edits += at == c->count || c->rows[at].process != hello->process;
     c->count += at == c->count;
-    c->rows[at] = (struct original_process){hello->id, hello->store, hello->incarnation, hello->process,
-                                    address_crc(hello)};
+    c->rows[at] = (struct original_process){hello->id, hello->store, hello->incarnation,
+                                            hello->process, address_crc(hello)};
 }
 
 /* Returns the member that has the sender's id and data directory, or NULL. */
@@ -67,7 +67,8 @@ static const struct raft_member *member_of(const struct node *n, const struct pe
 /* Returns the other process with the same data directory whose place the sender would take, or
  * NULL. Also returns NULL if the sender has a later membership than ours, which may have given it
  * that place, and which only the sender may be able to bring us. */
-static const struct original_process *displaced_by(const struct node *n, const struct peer_hello *hello)
+static const struct original_process *displaced_by(const struct node *n,
+                                                   const struct peer_hello *hello)
 {
     const uint32_t at = row_of(&n->copies, hello->id);
     const struct original_process *o = at < n->copies.count ? &n->copies.rows[at] : NULL;
@@ -82,7 +83,8 @@ static const struct original_process *displaced_by(const struct node *n, const s
 static bool claims_move(const struct node *n, const struct original_process *o,
                         const struct peer_hello *hello)
 {
-    return address_crc(hello) != o->address_crc && strcmp(hello->address, known_address(n, hello->id)) != 0;
+    return address_crc(hello) != o->address_crc &&
+           strcmp(hello->address, known_address(n, hello->id)) != 0;
 }
 
 static bool has_missed_a_start(const struct node *n, const struct peer_hello *hello)
@@ -100,11 +102,12 @@ static bool dials_listed_address(const struct node *n, raft_id id, const char *l
 /* Returns true if the sender of the hello is at the address `listed`. While we dial another
  * address, the address in its hello has to be believed. That hello makes us dial the listed
  * address. */
-static bool is_at_listed_address(const struct node *n, const char *listed, const struct peer_hello *hello,
-                  const char *reached)
+static bool is_at_listed_address(const struct node *n, const char *listed,
+                                 const struct peer_hello *hello, const char *reached)
 {
-    return strcmp(!reached[0] && !dials_listed_address(n, hello->id, listed) ? hello->address : reached, listed) ==
-           0;
+    return strcmp(!reached[0] && !dials_listed_address(n, hello->id, listed) ? hello->address
+                                                                             : reached,
+                  listed) == 0;
 }
 
 int node_copy_check(const struct node *n, const struct peer_hello *hello, const char *reached,

@@ -151,14 +151,15 @@ struct peer_problems findings_to_report(const struct node *n)
 /* Returns true if a message from `from` replaces this finding. What a node has found on itself is
  * never replaced, because it knows best. */
 static bool is_replaced_by(const struct node *n, const struct peer_finding *f, raft_id from,
-                       bool is_report)
+                           bool is_report)
 {
     const raft_id self = n->config.raft.id;
 
     return is_report ? f->member != self || f->by != self : f->member == from && f->by == from;
 }
 
-void findings_merge(struct node *n, raft_id from, const struct peer_problems *reported, bool is_report)
+void findings_merge(struct node *n, raft_id from, const struct peer_problems *reported,
+                    bool is_report)
 {
     const struct blob *list = reported->findings;
     uint32_t kept = 0;

@@ -24,7 +24,8 @@ void findings_free(struct node *n);
 struct peer_problems findings_to_report(const struct node *n);
 /* Merges the findings from a follower's request or, if `is_report`, from the leader's report. The
  * argument is borrowed. */
-void findings_merge(struct node *n, raft_id from, const struct peer_problems *reported, bool is_report);
+void findings_merge(struct node *n, raft_id from, const struct peer_problems *reported,
+                    bool is_report);
 /* Returns true if this node's own findings have changed since the last call. */
 bool findings_take_news(struct node *n);
 

@@ -28,7 +28,8 @@ void lag_record(struct node *n, const struct raft_msg *m)
     l->heard.saved = max_u64(l->heard.saved, m->hint);
 }
 
-static bool has_reached(const struct node *n, const struct raft_view *view, struct lag_position position)
+static bool has_reached(const struct node *n, const struct raft_view *view,
+                        struct lag_position position)
 {
     return state_index(n->state) >= position.commit && view->last >= position.saved;
 }
@@ -63,7 +64,8 @@ bool node_is_cut_off(const struct node *n, mono_ms now)
     const mono_ms since = n->lag.unlinked_since;
 
     return since && self_known_leader(n, now) &&
-           core_view(n).leader_contact >= since + raft_lag_limit(n->config.raft.election_timeout_ms);
+           core_view(n).leader_contact >=
+               since + raft_lag_limit(n->config.raft.election_timeout_ms);
 }
 
 bool node_is_behind(const struct node *n, mono_ms now)

@@ -183,7 +183,8 @@ void link_reports_mesh(const struct node *n, struct mesh *out)
 
 void link_reports_turn(struct node *n)
 {
-    const raft_index index = core_view(n).state == RAFT_LEADER ? raft_membership(n->raft)->index : 0;
+    const raft_index index =
+        core_view(n).state == RAFT_LEADER ? raft_membership(n->raft)->index : 0;
     struct mesh mesh;
 
     if (index && index != n->link_reports.core_mesh_index) {
@@ -221,8 +222,9 @@ struct link_gain link_reports_gain(const struct node *n, raft_id voter)
             continue;
         }
         const bool is_lost = is_cut_off_from_leader(n, &reported, id);
-        const bool is_linked = !mesh_lacks_link(&reported, MESH_NOW, voter, id) &&
-                               !mesh_lacks_link(&reported, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
+        const bool is_linked =
+            !mesh_lacks_link(&reported, MESH_NOW, voter, id) &&
+            !mesh_lacks_link(&reported, is_lost ? MESH_LASTING : MESH_NOW, id, voter);
         if (!is_lost && !is_linked) {
             return (struct link_gain){.loses_one = true};
         }

@@ -160,7 +160,7 @@ static bool is_newer(const struct name_table *t, const struct raft_member *membe
 }
 
 static void learn_name_from_others(struct node *n, const struct raft_member *member,
-                              const struct uuid *cluster)
+                                   const struct uuid *cluster)
 {
     for (uint32_t i = 0; i < n->known.count; i++) {
         const struct peer_hello *hello = &n->known.items[i].hello;
@@ -223,7 +223,8 @@ void names_record_invitation(struct node *n, const struct peer_change *change)
     }
 }
 
-void names_fill_binding(const struct node *n, const struct raft_member *member, struct peer_binding *out)
+void names_fill_binding(const struct node *n, const struct raft_member *member,
+                        struct peer_binding *out)
 {
     const struct peer_name *name = name_of(&n->names, member);
     const struct node_peer *peer = peer_of(n, member);

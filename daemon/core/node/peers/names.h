@@ -47,6 +47,7 @@ void names_record_invitation(struct node *n, const struct peer_change *change);
 int names_check_change(const struct node *n, const struct peer_change *change,
                        char why[PEER_WHY_SIZE]);
 /* Fills in the member's name and link state for our hello. */
-void names_fill_binding(const struct node *n, const struct raft_member *member, struct peer_binding *out);
+void names_fill_binding(const struct node *n, const struct raft_member *member,
+                        struct peer_binding *out);
 
 #endif

@@ -62,8 +62,9 @@ void promises_record(struct node *n, const struct raft_msg *m)
     raft_index index = durable_index(m);
     const struct raft_view view = core_view(n);
 
-    if (!peer || !has_durable_term(m) || m->term < peer->promises.term || !uuid_is_set(&view.cluster) ||
-        !uuid_equal(&m->cluster, &view.cluster) || m->to != n->config.raft.id) {
+    if (!peer || !has_durable_term(m) || m->term < peer->promises.term ||
+        !uuid_is_set(&view.cluster) || !uuid_equal(&m->cluster, &view.cluster) ||
+        m->to != n->config.raft.id) {
         return;
     }
     if (m->type != RAFT_MSG_APPEND && index > view.last) {
@@ -101,7 +102,8 @@ void promises_fill_binding(const struct node *n, struct peer_binding *binding)
 
 /* ---- Checking this node's own promises ---- */
 
-static bool promise_was_lost(const struct raft_view *found, const struct peer_promises *seen, raft_id by)
+static bool promise_was_lost(const struct raft_view *found, const struct peer_promises *seen,
+                             raft_id by)
 {
     if (found->term != seen->term) {
         return found->term < seen->term;

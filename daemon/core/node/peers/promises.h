@@ -21,7 +21,8 @@ bool promises_is_from_old_process(const struct node *n, raft_id from, const stru
 void promises_record(struct node *n, const struct raft_msg *m);
 /* Handles a new process of a peer. Its promises are forgotten if it has a new data directory.
  * Otherwise our next hello reminds it of them. */
-void promises_peer_restarted(struct node *n, struct node_peer *peer, const struct peer_hello *hello);
+void promises_peer_restarted(struct node *n, struct node_peer *peer,
+                             const struct peer_hello *hello);
 /* Adds to a binding in our hello what we remember of that member's promises. */
 void promises_fill_binding(const struct node *n, struct peer_binding *binding);
 /* Stops this process if the sender remembers promises of ours that our data directory did not hold

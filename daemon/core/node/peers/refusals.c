@@ -162,7 +162,7 @@ static void forget_dials(struct node *n, raft_id peer)
 }
 
 void refusals_record_failed_dial(struct node *n, raft_id peer, int code, const char *why,
-                               bool is_mute)
+                                 bool is_mute)
 {
     struct refusals *r = &n->refusals;
 

@@ -29,9 +29,9 @@ struct cluster_conflict { /* contact with a node of another cluster */
     mono_ms until;
 };
 
-struct foreign_dials { /* the dials of a cluster that this node is not in */
-    char host[48];          /* the host of the last dial */
-    mono_ms first, last;    /* times of the first and last of the consecutive dials */
+struct foreign_dials {   /* the dials of a cluster that this node is not in */
+    char host[48];       /* the host of the last dial */
+    mono_ms first, last; /* times of the first and last of the consecutive dials */
     mono_ms until;
 };
 
@@ -53,7 +53,7 @@ struct refusals {
 void refusals_add(struct node *n, raft_id peer, const struct peer_refusal *refusal);
 /* Remembers why a connection to a member has failed. `why` is copied. */
 void refusals_record_failed_dial(struct node *n, raft_id peer, int code, const char *why,
-                               bool is_mute);
+                                 bool is_mute);
 /* Returns the last failed dial to the member (borrowed), or NULL if none has failed since its last
  * hello. */
 const struct failed_dial *refusals_failed_dial(const struct node *n, raft_id peer);

@@ -51,7 +51,7 @@ static bool is_being_added(const struct node *n, raft_id id)
 /* Returns true if this voter is known to have no membership later than `m`. A silent voter does not
  * count, because its hello may be out of date even if its link is up. */
 static bool has_no_later_membership(const struct node *n, const struct raft_member *voter,
-                        const struct raft_membership *m)
+                                    const struct raft_membership *m)
 {
     if (voter->id == n->config.raft.id) {
         return raft_membership(n->raft)->index == m->index;

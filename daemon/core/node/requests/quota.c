@@ -70,7 +70,7 @@ bool node_quota_is_full(const struct node *n, struct buf *why)
                "), so new keys%s are refused: delete keys or leases, or raise "
                "storage.state_max_bytes on all nodes",
                is_full(used, limit_of(quota, STATE_GROWS_BY_CANDIDATE)) ? ", leases and locks"
-               : is_full(used, limit_of(quota, STATE_GROWS_BY_SESSION))  ? " and leases"
-                                                                         : "");
+               : is_full(used, limit_of(quota, STATE_GROWS_BY_SESSION)) ? " and leases"
+                                                                        : "");
     return true;
 }

@@ -15,14 +15,15 @@ struct node_write_slot { /* a client's write, until it is answered or cancelled 
     uint64_t seq;
     struct blob *txn;
     struct state_answer *results; /* NULL: the client wants only the result */
-    uint32_t deleted;           /* keys deleted by the earlier parts of the request */
+    uint32_t deleted;             /* keys deleted by the earlier parts of the request */
     bool revokes; /* it revokes a lease through node_transact(), so it goes before other writes */
     mono_ms began, deadline;
     raft_id sent_to; /* the leader that got it last; 0: none yet, or it refused */
     raft_term sent_term;
     bool is_forwarded; /* counted in forwarded_bytes */
     mono_ms resend_at; /* when to send it again */
-    uint32_t open_attempts;   /* attempts without a known result; with 0 it was certainly not applied */
+    uint32_t
+        open_attempts; /* attempts without a known result; with 0 it was certainly not applied */
 };
 
 struct writes {

@@ -6,7 +6,8 @@
 
 /* Maps raftd's reply to a move request to the lock's state. A holder that has already left by
  * itself counts as stopping, and the next poll finds its successor. */
-static enum departure_state state_for_reply(const struct departure_facts *f, enum departure_reply reply)
+static enum departure_state state_for_reply(const struct departure_facts *f,
+                                            enum departure_reply reply)
 {
     if (reply == DEPARTURE_TRY_AGAIN && f->is_drained && f->step != PLANNED_DRAIN) {
         return DEPARTURE_LEAVING;
@@ -133,7 +134,8 @@ static enum departure_state next_for_successor(struct departure *d, const struct
 
 /* Returns the state of a lock that has left the departing member, or a request for the last
  * holder's ending. A lock that `pause --stop` keeps free does not count as lost. */
-static enum departure_state next_for_moved_lock(struct departure *d, const struct departure_facts *f)
+static enum departure_state next_for_moved_lock(struct departure *d,
+                                                const struct departure_facts *f)
 {
     if (needs_proof(d, f) && !f->is_service && (!f->fence || f->fence != d->fence)) {
         if (!f->ending) {
@@ -188,7 +190,7 @@ bool departure_accepts_stop(const struct departure *d, enum departure_state stat
 /* Returns true if the lock's service has nowhere to run without the departing member. That includes
  * a service that has moved, if no standby could keep it running. */
 bool departure_strands_service(const struct departure *d, enum departure_state state,
-                       const struct departure_facts *f)
+                               const struct departure_facts *f)
 {
     if (!f->holds) {
         return f->is_service && (state == DEPARTURE_LOST || state == DEPARTURE_FAILS ||

@@ -46,7 +46,7 @@ enum departure_reply {
     DEPARTURE_IS_FIRST, /* to INQUIRE: no earlier holder is known */
     DEPARTURE_IS_JOB,
     DEPARTURE_IS_FOREIGN, /* the holder is a client that cannot be asked to move */
-    DEPARTURE_TRY_AGAIN,    /* a temporary error; the next attempt may succeed */
+    DEPARTURE_TRY_AGAIN,  /* a temporary error; the next attempt may succeed */
     DEPARTURE_REFUSED,
 };
 
@@ -78,7 +78,7 @@ struct departure_facts {
 struct departure { /* all zeros at first */
     bool was_held, had_standby;
     bool lacks_standby;  /* according to the last reply about the holder */
-    bool was_skipped;     /* the member's waiting candidates have been skipped */
+    bool was_skipped;    /* the member's waiting candidates have been skipped */
     bool is_job;         /* the lock is a job's, so no successor has to keep running */
     uint64_t fence;      /* fencing token of the last successor */
     uint64_t runs_since; /* 0 if the successor does not run yet */
@@ -87,13 +87,14 @@ struct departure { /* all zeros at first */
 };
 
 enum departure_state departure_next(struct departure *d, const struct departure_facts *f);
-/* Returns true if the lock cannot move only for lack of a standby, and the operator accepts that. */
+/* Returns true if the lock cannot move only for lack of a standby, and the operator accepts
+ * that. */
 bool departure_accepts_stop(const struct departure *d, enum departure_state state,
                             const struct departure_facts *f);
 /* Returns true if the service under the lock would have nowhere to run without the departing
  * member. `state` is the last result of departure_next(), or DEPARTURE_LEFT if it has not been
  * called. */
 bool departure_strands_service(const struct departure *d, enum departure_state state,
-                       const struct departure_facts *f);
+                               const struct departure_facts *f);
 
 #endif

@@ -3,7 +3,7 @@
 #include "base/check.h"
 
 static enum maintenance_act enter_phase(struct maintenance *m, enum maintenance_phase phase,
-                                  enum maintenance_act act)
+                                        enum maintenance_act act)
 {
     m->phase = phase;
     return act;
@@ -74,7 +74,7 @@ uint32_t maintenance_obstacles(const struct maintenance *m, const struct mainten
 /* Returns the action that answers the first obstacle, or MAINTENANCE_POLL if there is no
  * obstacle. */
 static enum maintenance_act act_for_obstacle(const struct maintenance *m,
-                                           const struct maintenance_facts *f)
+                                             const struct maintenance_facts *f)
 {
     static const enum maintenance_act acts[OBSTACLES] = {
         [OBSTACLE_FEW_VOTERS] = MAINTENANCE_REFUSE,
@@ -170,9 +170,11 @@ static enum maintenance_act end_take_back(struct maintenance *m, const struct ma
 /* Returns the next action to take back the services that no standby has kept: undrain, then reclaim
  * their locks. The locks have to be requested, because after the undrain this member is last in the
  * queue, behind the standbys that have failed. */
-static enum maintenance_act take_back_services(struct maintenance *m, const struct maintenance_facts *f)
+static enum maintenance_act take_back_services(struct maintenance *m,
+                                               const struct maintenance_facts *f)
 {
-    rd_assert(m->phase == MAINTENANCE_EMPTYING || (m->phase == MAINTENANCE_RESCUING && m->survives_boot));
+    rd_assert(m->phase == MAINTENANCE_EMPTYING ||
+              (m->phase == MAINTENANCE_RESCUING && m->survives_boot));
     m->phase = MAINTENANCE_RESCUING;
     m->survives_boot = true;
     if (has_to_undrain(m, f) && m->last != MAINTENANCE_UNDRAIN) {
@@ -202,7 +204,8 @@ static enum maintenance_act try_exec(struct maintenance *m, const struct mainten
 {
     rd_assert(!m->force);
     if (f->exec != EXEC_RESTARTS) {
-        return f->leads && f->exec == EXEC_PROVING ? MAINTENANCE_AWAIT_EXEC : take_back_services(m, f);
+        return f->leads && f->exec == EXEC_PROVING ? MAINTENANCE_AWAIT_EXEC
+                                                   : take_back_services(m, f);
     }
     m->waives_exec = true;
     m->tries_exec = m->has_handed_over = false;
@@ -224,7 +227,8 @@ static enum maintenance_act prove_exec(struct maintenance *m, const struct maint
 
 /* Returns the next action after all locks have moved: confirm the quorum, hand over the leadership,
  * and begin the work. The quorum is confirmed again after each wait. */
-static enum maintenance_act leave_after_moves(struct maintenance *m, const struct maintenance_facts *f)
+static enum maintenance_act leave_after_moves(struct maintenance *m,
+                                              const struct maintenance_facts *f)
 {
     const enum maintenance_act for_exec = prove_exec(m, f);
 
@@ -254,7 +258,8 @@ static enum maintenance_act leave_after_moves(struct maintenance *m, const struc
     return begin_work(m);
 }
 
-static enum maintenance_act move_services_away(struct maintenance *m, const struct maintenance_facts *f)
+static enum maintenance_act move_services_away(struct maintenance *m,
+                                               const struct maintenance_facts *f)
 {
     const enum maintenance_act obstacle = act_for_obstacle(m, f);
 
@@ -325,7 +330,8 @@ static enum maintenance_act after_work(struct maintenance *m, const struct maint
 /* Returns the next action that brings the member back after the work: check, undrain, wait, and
  * return the permit. The wait for the lock queues follows the undrain, because a drained candidate
  * does not report whether it is ready. */
-static enum maintenance_act return_to_service(struct maintenance *m, const struct maintenance_facts *f)
+static enum maintenance_act return_to_service(struct maintenance *m,
+                                              const struct maintenance_facts *f)
 {
     rd_assert(m->last != MAINTENANCE_CHECK || m->has_check);
     m->has_passed_check = m->last == MAINTENANCE_CHECK ? f->succeeded : m->has_passed_check;

@@ -44,8 +44,8 @@ struct maintenance_facts {
 
     bool is_current; /* a linearizable read has succeeded. Otherwise the rest is not known */
     bool can_write, leads;
-    bool other_is_drained;  /* another member has a drained candidate */
-    bool is_in_queues;       /* this member is back in all lock queues that the record names */
+    bool other_is_drained;       /* another member has a drained candidate */
+    bool is_in_queues;           /* this member is back in all lock queues that the record names */
     bool has_successor;          /* another voter has one of this member's applications */
     enum exec_proof_result exec; /* the state of those applications, from duties.h */
     enum maintenance_permit permit;
@@ -82,9 +82,9 @@ enum maintenance_act {
     MAINTENANCE_REBOOT,
     MAINTENANCE_CHECK,
     MAINTENANCE_UNDRAIN,
-    MAINTENANCE_RECLAIM,  /* asks for the lost locks, and pauses */
-    MAINTENANCE_RETURN_PERMIT,   /* returns the permit */
-    MAINTENANCE_BACK_OFF, /* deletes the record, and pauses */
+    MAINTENANCE_RECLAIM,       /* asks for the lost locks, and pauses */
+    MAINTENANCE_RETURN_PERMIT, /* returns the permit */
+    MAINTENANCE_BACK_OFF,      /* deletes the record, and pauses */
     /* Actions that end the command */
     MAINTENANCE_REFUSE,  /* no wait would help */
     MAINTENANCE_GIVE_UP, /* before the work, and nothing has changed */
@@ -100,11 +100,11 @@ enum maintenance_act {
 /* The state of one maintenance. Set the first nine fields, and zero the others. */
 struct maintenance {
     bool force, has_command, reboots, has_check;
-    bool is_resumed;   /* an earlier command has left a record */
-    bool was_drained;  /* the member was drained before the maintenance. In the record */
-    bool survives_boot;        /* a boot does not end the maintenance. In the record */
-    bool is_manual;   /* only undrain ends the maintenance. In the record */
-    bool is_untouched; /* no work has begun in this maintenance. In the record */
+    bool is_resumed;    /* an earlier command has left a record */
+    bool was_drained;   /* the member was drained before the maintenance. In the record */
+    bool survives_boot; /* a boot does not end the maintenance. In the record */
+    bool is_manual;     /* only undrain ends the maintenance. In the record */
+    bool is_untouched;  /* no work has begun in this maintenance. In the record */
 
     enum maintenance_phase phase;
     enum maintenance_act last;

@@ -37,7 +37,7 @@ enum obstacle { /* of several, the first one is reported */
                 OBSTACLE_UNNAMED,     /* the same, but the application may be a job */
                 OBSTACLE_UNPRIVILEGED, /* the standby is unprivileged, so it may be another program */
                 OBSTACLE_LAST_INSTANCE, /* the only instance of an application that does not run now */
-                OBSTACLE_TURN,      /* members that need a repair go first */
+                OBSTACLE_TURN,          /* members that need a repair go first */
                 OBSTACLE_JOB,
                 OBSTACLE_UNPROVEN, /* the member may be needed for a lock whose holder has just come */
                 OBSTACLE_REFUSED_START, /* an installed program would not start raftd or a service */

@@ -29,8 +29,8 @@ struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c)
         const bool is_reserve = !c.stopped || !m->has_bad_files;
 
         voters += votes;
-        if (votes && is_reserve && m->id != c.stopped && m->can_write && m->match_index >= c.index &&
-            left.count < RAFT_VOTERS_MAX) {
+        if (votes && is_reserve && m->id != c.stopped && m->can_write &&
+            m->match_index >= c.index && left.count < RAFT_VOTERS_MAX) {
             left.ids[left.count++] = m->id;
             with_space += !m->has_low_disk;
             last = max_u64(last, m->match_index);
@@ -39,12 +39,13 @@ struct quorum quorum_in(const struct cluster_view *v, struct quorum_case c)
     left.need = voters / 2 + 1;
     /* The leadership may move until a member stops, also to that member. */
     const uint32_t leader = c.stopped ? 0 : v->leader;
-    return (struct quorum){.writes = mesh_can_write(&mesh, MESH_LASTING, &left, leader),
-                           .tolerates = mesh_failures_tolerated(&mesh, MESH_LASTING, &left, v->leader),
-                           .with_all_links = mesh_failures_tolerated(&whole, MESH_LASTING, &left, v->leader),
-                           .able = left.count,
-                           .lacks_space = left.need - min_u32(with_space, left.need),
-                           .last = last};
+    return (struct quorum){
+        .writes = mesh_can_write(&mesh, MESH_LASTING, &left, leader),
+        .tolerates = mesh_failures_tolerated(&mesh, MESH_LASTING, &left, v->leader),
+        .with_all_links = mesh_failures_tolerated(&whole, MESH_LASTING, &left, v->leader),
+        .able = left.count,
+        .lacks_space = left.need - min_u32(with_space, left.need),
+        .last = last};
 }
 
 enum maintenance_quorum quorum_without_self(const struct cluster_view *v, uint64_t trial)

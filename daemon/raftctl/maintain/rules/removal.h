@@ -14,32 +14,32 @@
 
 enum removal_phase {
     REMOVAL_BEGINNING,
-    REMOVAL_ADDING,     /* adds the newcomer */
-    REMOVAL_WELCOMING,  /* the newcomer's candidates enter their queues */
-    REMOVAL_PROTECTING, /* the applications of a leader need another voter */
-    REMOVAL_CHECKING,   /* checks that no maintenance is in the way */
-    REMOVAL_CHECKING_LOCKS,  /* inspects the locks of the member */
-    REMOVAL_TRYING,     /* tests whether the other voters can write, before a lock moves */
-    REMOVAL_MOVING,     /* moves the locks */
-    REMOVAL_STAYING,    /* the locks cannot be moved */
-    REMOVAL_RECHECKING, /* a maintenance may have begun meanwhile */
-    REMOVAL_SPARING,    /* tests the quorum before a leader hands over */
+    REMOVAL_ADDING,         /* adds the newcomer */
+    REMOVAL_WELCOMING,      /* the newcomer's candidates enter their queues */
+    REMOVAL_PROTECTING,     /* the applications of a leader need another voter */
+    REMOVAL_CHECKING,       /* checks that no maintenance is in the way */
+    REMOVAL_CHECKING_LOCKS, /* inspects the locks of the member */
+    REMOVAL_TRYING,         /* tests whether the other voters can write, before a lock moves */
+    REMOVAL_MOVING,         /* moves the locks */
+    REMOVAL_STAYING,        /* the locks cannot be moved */
+    REMOVAL_RECHECKING,     /* a maintenance may have begun meanwhile */
+    REMOVAL_SPARING,        /* tests the quorum before a leader hands over */
     REMOVAL_CHANGING,
     REMOVAL_PHASES,
 };
 
 enum removal_act {
-    REMOVAL_GO_ON,       /* only between two phases, and never returned */
-    REMOVAL_POLL,        /* poll the cluster's status */
-    REMOVAL_CATCH_UP,    /* a linearizable read, and then a poll */
-    REMOVAL_LIST,        /* list the locks */
-    REMOVAL_ADD,         /* add the newcomer, and wait until it has the role of the member */
-    REMOVAL_CHECK_LOCKS,      /* check whether each lock could move */
-    REMOVAL_PROBE,       /* write the lease or the flag of the drain, and poll */
-    REMOVAL_MOVE,        /* poll, drain the member, and ask its holders to step down */
-    REMOVAL_UNDRAIN,     /* remove the drain's lease */
-    REMOVAL_REQUEST_CHANGE,       /* request the membership change from the leader */
-    REMOVAL_CLEAR_QUEUES, /* take the removed member's candidates out of the lock queues */
+    REMOVAL_GO_ON,          /* only between two phases, and never returned */
+    REMOVAL_POLL,           /* poll the cluster's status */
+    REMOVAL_CATCH_UP,       /* a linearizable read, and then a poll */
+    REMOVAL_LIST,           /* list the locks */
+    REMOVAL_ADD,            /* add the newcomer, and wait until it has the role of the member */
+    REMOVAL_CHECK_LOCKS,    /* check whether each lock could move */
+    REMOVAL_PROBE,          /* write the lease or the flag of the drain, and poll */
+    REMOVAL_MOVE,           /* poll, drain the member, and ask its holders to step down */
+    REMOVAL_UNDRAIN,        /* remove the drain's lease */
+    REMOVAL_REQUEST_CHANGE, /* request the membership change from the leader */
+    REMOVAL_CLEAR_QUEUES,   /* take the removed member's candidates out of the lock queues */
     /* Actions that end the command */
     REMOVAL_REFUSE_NEWCOMER,
     REMOVAL_REFUSE_ABSENT,
@@ -79,7 +79,7 @@ struct removal_facts {
     const struct cluster_view *view; /* the latest view */
 
     bool has_leases;                        /* the level of the cluster allows them */
-    bool holds_or_awaits_lock;                        /* the member holds a lock, or waits for one */
+    bool holds_or_awaits_lock;              /* the member holds a lock, or waits for one */
     bool holds_units;                       /* the member holds a lock with units */
     bool awaits_units;                      /* the member waits for a lock with units */
     bool is_stuck;                          /* one of its holders cannot stop */

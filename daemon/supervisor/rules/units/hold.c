@@ -2,7 +2,7 @@
 #include "base/human.h"
 #include "supervisor/rules/units/needs.h"
 #include "supervisor/rules/units/order.h"
-#include "supervisor/rules/units/turn.h"
+#include "supervisor/rules/units/unit_step.h"
 
 enum { ATTEMPTS_MAX = 5 };
 
@@ -42,7 +42,8 @@ void hold_pause(const struct unit_step *x)
     unit_step_discard_poll(x);
 }
 
-#define FAIL(x, ...) ((x)->a->hold.has_failed = true, unit_step_report(x, UNIT_REPORT_FAILED, __VA_ARGS__))
+#define FAIL(x, ...)                                                                               \
+    ((x)->a->hold.has_failed = true, unit_step_report(x, UNIT_REPORT_FAILED, __VA_ARGS__))
 
 /* ---- The start ---- */
 
@@ -70,8 +71,8 @@ static void find_skipped_starts(const struct unit_step *x)
             s->runs = runs;
         } else if (s->has_run && unit_is_down(u) && !s->may_run) {
             s->has_run = false;
-            s->is_start_pending = (!runs || runs != s->runs) && !unit_has_failed(u) && !unit_is_job(u) &&
-                         !needs_may_idle(x->t, s);
+            s->is_start_pending = (!runs || runs != s->runs) && !unit_has_failed(u) &&
+                                  !unit_is_job(u) && !needs_may_idle(x->t, s);
             s->is_started &= !s->is_start_pending;
         }
     }
@@ -82,7 +83,8 @@ static void find_skipped_starts(const struct unit_step *x)
 static bool awaits_daemons(const struct unit_group *t)
 {
     UNIT_GROUP_EACH (t, s) {
-        if (s->is_picked && (s->is_start_pending || !unit_group_is_named(t, s)) && !needs_hash_of_runs(t, s)) {
+        if (s->is_picked && (s->is_start_pending || !unit_group_is_named(t, s)) &&
+            !needs_hash_of_runs(t, s)) {
             return true;
         }
     }
@@ -194,7 +196,8 @@ static bool start_next(const struct unit_step *x)
         return false;
     }
     if (first) {
-        const bool is_awaited = unit_group_is_named(x->t, first) || unit_has_suffix(&first->unit, ".socket") ||
+        const bool is_awaited = unit_group_is_named(x->t, first) ||
+                                unit_has_suffix(&first->unit, ".socket") ||
                                 unit_has_suffix(&first->unit, ".automount");
 
         UNIT_GROUP_EACH (x->t, s) {
@@ -259,7 +262,8 @@ static bool is_on_demand(const struct unit_group *t, const struct unit_slot *s)
 
         if (trigger->is_guarded && unit_group_relation(t, trigger, s) & RELATION_TRIGGERS &&
             unit_is_active(u) &&
-            (unit_group_is_named(t, trigger) || unit_has_suffix(u, ".socket") || unit_has_suffix(u, ".automount"))) {
+            (unit_group_is_named(t, trigger) || unit_has_suffix(u, ".socket") ||
+             unit_has_suffix(u, ".automount"))) {
             return true;
         }
     }
@@ -277,12 +281,14 @@ static bool is_watched(const struct unit_step *x, const struct unit_slot *s)
         unit_group_is_triggered(t, s, ".timer")) {
         return false;
     }
-    if (unit_group_is_named(t, s)) { /* with RestartMode=direct, its start continues across a crash */
+    if (unit_group_is_named(t,
+                            s)) { /* with RestartMode=direct, its start continues across a crash */
         return (s->is_started && !s->is_start_pending) || is_paused ||
                (s->is_picked && x->a->action == UNIT_ACTION_START && !s->may_run &&
                 !unit_is_down(&s->unit));
     }
-    return !s->is_start_pending && (is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s)));
+    return !s->is_start_pending &&
+           (is_part(t, s, is_paused) || (x->a->hold.is_up && hold_watches(t, s)));
 }
 
 /* Evaluates all watched units, and returns the worst status. Only a unit's state shows whether it
@@ -294,10 +300,10 @@ static struct unit_health_status evaluate_units(const struct unit_step *x)
 
     UNIT_GROUP_EACH (x->t, s) {
         const struct unit_health_rules rules = {.start_ms = x->a->settings.start_ms,
-                                         .stop_ms = x->a->settings.grace_ms,
-                                         .seen_at = x->a->seen_at,
-                                         .is_on_demand = is_on_demand(x->t, s),
-                                         .is_optional = !unit_group_is_named(x->t, s)};
+                                                .stop_ms = x->a->settings.grace_ms,
+                                                .seen_at = x->a->seen_at,
+                                                .is_on_demand = is_on_demand(x->t, s),
+                                                .is_optional = !unit_group_is_named(x->t, s)};
 
         if (is_watched(x, s)) {
             unit_health_evaluate(&s->health, &s->unit, &rules, x->now, &status);
@@ -334,7 +340,8 @@ static void report(const struct unit_step *x, const struct unit_health_status *v
 
         up->restarts = v->restarts && h->is_up;
         up->cause = v->cause;
-        if (v->restarts && h->is_up && x->a->has_new_poll && !unit_step_has_action(x, UNIT_ACTION_REPORT)) {
+        if (v->restarts && h->is_up && x->a->has_new_poll &&
+            !unit_step_has_action(x, UNIT_ACTION_REPORT)) {
             unit_step_add_action(x, UNIT_ACTION_REPORT);
         }
         h->is_up = true;

@@ -9,10 +9,10 @@ static bool is_of_any_package(enum installation_kind kind)
     return kind == INSTALLATION_OF_OTHERS || kind == INSTALLATION_OF_UNKNOWN;
 }
 
-void installation_update(struct installation *i, const struct package_state *packages,
-                         mono_ms now)
+void installation_update(struct installation *i, const struct package_state *packages, mono_ms now)
 {
-    if (!packages->kind && i->packages.kind == INSTALLATION_OF_UNKNOWN && now < i->seen_at + GAP_MS) {
+    if (!packages->kind && i->packages.kind == INSTALLATION_OF_UNKNOWN &&
+        now < i->seen_at + GAP_MS) {
         return;
     }
     i->since = packages->kind == i->packages.kind ? i->since : now;

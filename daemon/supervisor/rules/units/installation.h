@@ -4,7 +4,7 @@
 #ifndef RAFTD_SUPERVISOR_RULES_UNITS_INSTALLATION_H
 #define RAFTD_SUPERVISOR_RULES_UNITS_INSTALLATION_H
 
-#include "supervisor/rules/units/life.h"
+#include "supervisor/rules/units/unit_health.h"
 
 /* how long to wait for an installation that may not concern the units */
 enum { INSTALLATION_TIMEOUT_MS = 30000 };
@@ -33,8 +33,7 @@ struct installation {
     bool has_stopped; /* a unit has stopped meanwhile, so the installation concerns the units */
 };
 
-void installation_update(struct installation *i, const struct package_state *packages,
-                         mono_ms now);
+void installation_update(struct installation *i, const struct package_state *packages, mono_ms now);
 void installation_record_stop(struct installation *i); /* a unit has stopped unexpectedly */
 bool installation_blocks_start(const struct installation *i, mono_ms now, char why[UNIT_WHY_SIZE]);
 

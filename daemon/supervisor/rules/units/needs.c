@@ -33,8 +33,8 @@ static void place_companions(struct unit_group *t, uint32_t place, unsigned rela
     for (bool has_grown = true; has_grown;) {
         has_grown = false;
         UNIT_GROUP_EACH (t, s) {
-            if (s->is_guarded && !s->is_handler && !unit_group_is_named(t, s) && s->place == NOWHERE &&
-                belongs_to(t, s, place, relations)) {
+            if (s->is_guarded && !s->is_handler && !unit_group_is_named(t, s) &&
+                s->place == NOWHERE && belongs_to(t, s, place, relations)) {
                 s->place = place;
                 has_grown = true;
             }
@@ -80,7 +80,8 @@ static uint32_t needs_of(const struct unit_group *t, const struct unit_slot *s)
 
     for (uint32_t i = 0; s->place != NOWHERE && i < t->named; i++) {
         const struct unit_slot *other = &t->slots[i];
-        const bool is_required = (unit_group_relation(t, s, other) & REQUIRES) == REQUIRES && other != s;
+        const bool is_required =
+            (unit_group_relation(t, s, other) & REQUIRES) == REQUIRES && other != s;
 
         needs |= (i < s->place || is_required) && can_be_needed(t, other) ? BIT(i) : 0;
     }
@@ -128,10 +129,11 @@ bool needs_may_idle(const struct unit_group *t, const struct unit_slot *s)
     return false;
 }
 
-bool needs_must_stop_before(const struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other)
+bool needs_must_stop_before(const struct unit_group *t, const struct unit_slot *s,
+                            const struct unit_slot *other)
 {
-    const bool is_storage =
-        unit_is_mount(&other->unit) || (unit_is_mount(&s->unit) && unit_is_setup_service(&other->unit));
+    const bool is_storage = unit_is_mount(&other->unit) ||
+                            (unit_is_mount(&s->unit) && unit_is_setup_service(&other->unit));
 
     return is_storage && unit_group_is_named(t, s) && s->needs & BIT(other - t->slots) &&
            !needs_may_idle(t, other);

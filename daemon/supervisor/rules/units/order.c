@@ -112,7 +112,8 @@ bool order_warns(const struct unit_group *t, const struct unit_slot *s, char why
 static bool is_enabled(const struct unit_group *t, const struct unit_slot *s)
 {
     UNIT_GROUP_EACH (t, other) {
-        if (other->is_read && !other->is_guarded && unit_group_relation(t, other, s) & RELATION_STARTS &&
+        if (other->is_read && !other->is_guarded &&
+            unit_group_relation(t, other, s) & RELATION_STARTS &&
             (unit_is_active(&other->unit) || other->unit.job[0])) {
             return true;
         }
@@ -135,11 +136,13 @@ static uint32_t start_rank(const struct unit_group *t, const struct unit_slot *s
 
         return is_job ? 0 : 2 + 2 * (uint32_t)(s - t->slots);
     }
-    if (!s->is_start_pending && !is_enabled(t, s) && !(unit_is_daemon(u) && needs_is_pulled_early(t, s))) {
+    if (!s->is_start_pending && !is_enabled(t, s) &&
+        !(unit_is_daemon(u) && needs_is_pulled_early(t, s))) {
         return 0;
     }
-    return unit_has_suffix(u, ".socket") || unit_has_suffix(u, ".automount") ? 1 + 2 * s->place
-                                                             : 2 + 2 * UNIT_GROUP_NAMED_MAX;
+    return unit_has_suffix(u, ".socket") || unit_has_suffix(u, ".automount")
+               ? 1 + 2 * s->place
+               : 2 + 2 * UNIT_GROUP_NAMED_MAX;
 }
 
 struct unit_slot *order_pick_start(struct unit_group *t, bool only_pending)
@@ -165,12 +168,14 @@ struct unit_slot *order_pick_start(struct unit_group *t, bool only_pending)
 
 /* Returns true if `s` has to stop before `other`. Between two named units, only their order in the
  * lock file counts. */
-static bool stops_before(const struct unit_group *t, const struct unit_slot *s, const struct unit_slot *other)
+static bool stops_before(const struct unit_group *t, const struct unit_slot *s,
+                         const struct unit_slot *other)
 {
     if (unit_group_is_named(t, s) && unit_group_is_named(t, other)) {
         return s > other;
     }
-    if (unit_is_accept_socket(&other->unit) && s->is_transient) { /* or new connections would keep coming */
+    if (unit_is_accept_socket(&other->unit) &&
+        s->is_transient) { /* or new connections would keep coming */
         return false;
     }
     if (unit_group_relation(t, s, other) & RELATION_AFTER ||
@@ -193,8 +198,8 @@ static bool has_to_wait(const struct unit_group *t, const struct unit_slot *s, c
 
 /* Picks the units that may stop next, and returns the first, or NULL if none is left. If the file
  * and the units' dependencies form a cycle, the last named unit stops first. */
-struct unit_slot *order_pick_stop(struct unit_group *t,
-                             bool (*is_left)(const struct unit_group *t, const struct unit_slot *s))
+struct unit_slot *order_pick_stop(struct unit_group *t, bool (*is_left)(const struct unit_group *t,
+                                                                        const struct unit_slot *s))
 {
     struct unit_slot *first = NULL, *last = NULL;
     bool left[UNIT_GROUP_MAX] = {false};

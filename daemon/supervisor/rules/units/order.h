@@ -4,7 +4,7 @@
 #ifndef RAFTD_SUPERVISOR_RULES_UNITS_ORDER_H
 #define RAFTD_SUPERVISOR_RULES_UNITS_ORDER_H
 
-#include "supervisor/rules/units/team.h"
+#include "supervisor/rules/units/unit_group.h"
 
 /* Records which units systemd orders before the named unit `s`. `list` has one unit per line, or is
  * NULL if they are not known. */
@@ -17,7 +17,7 @@ bool order_warns(const struct unit_group *t, const struct unit_slot *s, char why
 /* These set `is_picked` of the units that start or stop next. They return the first such unit, or
  * NULL if none is left. */
 struct unit_slot *order_pick_start(struct unit_group *t, bool only_pending);
-struct unit_slot *order_pick_stop(struct unit_group *t,
-                             bool (*is_left)(const struct unit_group *t, const struct unit_slot *s));
+struct unit_slot *order_pick_stop(struct unit_group *t, bool (*is_left)(const struct unit_group *t,
+                                                                        const struct unit_slot *s));
 
 #endif

@@ -1,7 +1,7 @@
 /* standby.c - the units on a standby: the gates are in place, and no guarded unit runs (U1, U2,
  * U13). */
 #include "base/shell.h"
-#include "supervisor/rules/units/turn.h"
+#include "supervisor/rules/units/unit_step.h"
 
 /* Returns true if a guarded unit runs on this standby. A pending systemd job does not count: it is
  * harmless behind a closed gate, and may wait for a long time at a boot. */
@@ -22,10 +22,11 @@ static bool stop_strays(const struct unit_step *x, bool was_gated)
             continue;
         }
         if (was_gated) {
-            UNIT_STEP_WARN(x,
-                      "%s has started although this host does not hold the lock, so it is killed. "
-                      "See what overrides its gate: systemctl cat %s",
-                      s->unit.id, shell_operand(s->unit.id).text);
+            UNIT_STEP_WARN(
+                x,
+                "%s has started although this host does not hold the lock, so it is killed. "
+                "See what overrides its gate: systemctl cat %s",
+                s->unit.id, shell_operand(s->unit.id).text);
         } else {
             UNIT_STEP_WARN(x, "%s runs without the lock, so it is stopped", s->unit.id);
         }
@@ -89,18 +90,21 @@ void standby_work(const struct unit_step *x)
     struct unit_machine *a = x->a;
 
     if (a->has_new_poll) { /* the last result stands until the discovery has ended */
-        (void)unit_step_report(x, a->last.news == UNIT_REPORT_FIT ? UNIT_REPORT_FIT : UNIT_REPORT_UNFIT, "%s",
-                          a->last.why);
+        (void)unit_step_report(
+            x, a->last.news == UNIT_REPORT_FIT ? UNIT_REPORT_FIT : UNIT_REPORT_UNFIT, "%s",
+            a->last.why);
         a->discovery.gated = 0; /* a gate may have been deleted */
         a->needs_evaluation = true;
     } else if (x->in->type == UNIT_EVENT_POLLED && a->poll_error[0] &&
-               (a->last.news != UNIT_REPORT_FIT || x->now >= a->seen_at + unit_poll_timeout_ms(a))) {
+               (a->last.news != UNIT_REPORT_FIT ||
+                x->now >= a->seen_at + unit_poll_timeout_ms(a))) {
         (void)unit_step_report(x, UNIT_REPORT_UNFIT, "%s", a->poll_error);
     }
     if (a->is_fresh && !a->discovery.is_foreign && stop_strays(x, true)) {
         return;
     }
-    if (discovery_update_gates(x) && (a->discovery.is_foreign || !stop_strays(x, false)) && a->needs_evaluation) {
+    if (discovery_update_gates(x) && (a->discovery.is_foreign || !stop_strays(x, false)) &&
+        a->needs_evaluation) {
         a->needs_evaluation = false;
         report_fitness(x);
     }

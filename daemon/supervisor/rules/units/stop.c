@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/shell.h"
 #include "supervisor/rules/units/order.h"
-#include "supervisor/rules/units/turn.h"
+#include "supervisor/rules/units/unit_step.h"
 
 enum {
     LEFTOVERS_MS = 2000, /* for processes that a stopped service has left */
@@ -61,14 +61,16 @@ static struct unit_slot *find_left(const struct unit_step *x)
 
 /* ---- A round ---- */
 
-static void report_progress(const struct unit_step *x, enum unit_report_type news, const char *id, const char *what)
+static void report_progress(const struct unit_step *x, enum unit_report_type news, const char *id,
+                            const char *what)
 {
     if (x->a->stop.is_requested) {
         (void)unit_step_report(x, news, "%s%s", id, what);
     } else {
         const char *rest = news == UNIT_REPORT_STOPPING ? " is being stopped" : what;
 
-        unit_step_report(x, UNIT_REPORT_UNFIT, "%s%s", id, rest)->is_stuck = news == UNIT_REPORT_STUCK;
+        unit_step_report(x, UNIT_REPORT_UNFIT, "%s%s", id, rest)->is_stuck =
+            news == UNIT_REPORT_STUCK;
     }
 }
 
@@ -79,8 +81,8 @@ static bool awaits_leftovers(const struct unit_step *x)
     bool waits = false, kills = false;
 
     UNIT_GROUP_EACH (x->t, s) {
-        const bool is_awaited =
-            s->stop_sent_at && s->unit.has_processes && x->now < s->stop_sent_at + 2 * (mono_ms)LEFTOVERS_MS;
+        const bool is_awaited = s->stop_sent_at && s->unit.has_processes &&
+                                x->now < s->stop_sent_at + 2 * (mono_ms)LEFTOVERS_MS;
 
         s->is_picked = is_awaited && x->now >= s->stop_sent_at + LEFTOVERS_MS;
         kills |= s->is_picked;
@@ -157,7 +159,8 @@ void stop_handle_result(const struct unit_step *x, enum unit_action action)
 
         UNIT_GROUP_EACH (x->t, s) {
             s->stop_sent_at = s->is_picked ? x->now : s->stop_sent_at;
-            s->has_failed_to_unmount |= s->is_picked && x->in->has_failed && unit_has_suffix(&s->unit, ".mount");
+            s->has_failed_to_unmount |=
+                s->is_picked && x->in->has_failed && unit_has_suffix(&s->unit, ".mount");
         }
         unit_step_discard_poll(x);
         x->a->start_poll.last_ms = pace.last_ms;
@@ -176,8 +179,8 @@ static bool is_stuck(const struct unit_step *x)
     struct unit_stop_state *p = &x->a->stop;
 
     p->resists_since = p->resists_since ? p->resists_since : x->now;
-    p->is_stuck =
-        x->now >= p->resists_since + STUCK_MS + (x->a->settings.kills_mount_users ? 4 * USERS_MS : 0);
+    p->is_stuck = x->now >= p->resists_since + STUCK_MS +
+                                (x->a->settings.kills_mount_users ? 4 * USERS_MS : 0);
     return p->is_stuck;
 }
 
@@ -261,7 +264,8 @@ static void evaluate_round(const struct unit_step *x)
 
     if (!work && !p->is_sealed) {
         p->handlers_at = p->handlers_at ? p->handlers_at : x->now + HANDLERS_MS;
-        if ((find_left(x) && spares_handlers(x) && x->now < p->handlers_at) || !close_all_gates(x)) {
+        if ((find_left(x) && spares_handlers(x) && x->now < p->handlers_at) ||
+            !close_all_gates(x)) {
             return;
         }
     }
@@ -300,8 +304,8 @@ void stop_work(const struct unit_step *x)
             unit_step_poll_soon(x);
         }
     }
-    if (!p->is_evaluated && !a->action && !awaits_set_up(x) && !awaits_leftovers(x) && !stop_next(x) &&
-        discovery_find_companions(x)) {
+    if (!p->is_evaluated && !a->action && !awaits_set_up(x) && !awaits_leftovers(x) &&
+        !stop_next(x) && discovery_find_companions(x)) {
         evaluate_round(x);
     }
 }
@@ -312,7 +316,8 @@ mono_ms stop_due(const struct unit_machine *a, mono_ms now)
     mono_ms due = mono_later(p->kill_at, p->sweep_at);
 
     UNIT_GROUP_EACH (&a->group, s) {
-        if (s->stop_sent_at && s->unit.has_processes && now < s->stop_sent_at + 2 * (mono_ms)LEFTOVERS_MS) {
+        if (s->stop_sent_at && s->unit.has_processes &&
+            now < s->stop_sent_at + 2 * (mono_ms)LEFTOVERS_MS) {
             due = mono_earlier(due, mono_later(s->stop_sent_at + LEFTOVERS_MS, now + SWEEP_MS));
         }
     }

@@ -1,4 +1,4 @@
-/* Tests of seats.h. */
+/* Tests of stream_slots.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "core/call/seats.h"
+#include "core/call/stream_slots.h"
 
 enum { MAX = 10 };
 

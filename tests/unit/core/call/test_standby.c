@@ -1,8 +1,8 @@
 /* The rule for whether a standby can take over, and that the views agree with a planned move. */
-#include "core/node/locks/contest.h"
-#include "core/state/own.h"
+#include "core/node/locks/lock_queue.h"
+#include "core/state/internal_keys.h"
 #include "core/state/pauses.h"
-#include "core/survey/lock_survey.h"
+#include "core/survey/lock_scan.h"
 #include "desk.h"
 
 enum { HOUR_MS = 3600 * 1000, HOLDER = 1, STANDBY = 2, MEMBER = 3, NOTICED_MS = 5000 };
@@ -55,7 +55,8 @@ static uint32_t obstacles(uint64_t unrenewed_ms)
     struct standby_facts facts = standby_facts_of(desk.rig->nodes[desk.id], desk.rig->now);
     struct state_kv standby;
 
-    assert_true(state_candidate_after(state_at(desk.rig, desk.id), (const uint8_t *)"a/1", 3, &standby));
+    assert_true(
+        state_candidate_after(state_at(desk.rig, desk.id), (const uint8_t *)"a/1", 3, &standby));
     return standby_obstacles(&facts, &standby, unrenewed_ms);
 }
 

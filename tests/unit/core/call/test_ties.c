@@ -1,8 +1,8 @@
 /* Leases that end with their owner. The tests say when an owner has ended. */
 #include "core/call/revocations.h"
 #include "core/node/internal.h"
-#include "core/node/locks/contest.h"
-#include "core/state/own.h"
+#include "core/node/locks/lock_queue.h"
+#include "core/state/internal_keys.h"
 #include "desk.h"
 
 enum { HOUR_MS = 3600000, LEASE = 1 };
@@ -229,7 +229,8 @@ static void the_revocation_outlasts_a_time_without_a_leader(void **state)
     assert_true(revoked == 1 && !state_lease(state_now(), LEASE));
 }
 
-/* ---- Contestants that have lost their member. A client's release passes them by the same code ---- */
+/* ---- Contestants that have lost their member. A client's release passes them by the same code
+ * ---- */
 
 static void enter(uint64_t lease, raft_id member)
 {

@@ -59,8 +59,7 @@ static void test_a_short_lived_ca_hides_no_renewal(void **state)
     struct certificate_facts f = with_left(5 * DAY);
 
     (void)state;
-    f.first_ca = f.last_ca =
-        (struct certificate_dates){NOW - 18 * HOUR, NOW + 6 * HOUR};
+    f.first_ca = f.last_ca = (struct certificate_dates){NOW - 18 * HOUR, NOW + 6 * HOUR};
     EXPECT(f, .expires = true);
     f.now++;
     EXPECT(f, .ca_expires = true);

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "core/health/orders.h"
+#include "core/health/audit_log.h"
 
 #define NOON UINT64_C(1800000000000)
 
@@ -18,7 +18,8 @@ static void count(void *news, const struct audit_record *order)
 }
 
 /* Returns the number of orders that are news to the receiver. */
-static uint32_t send(const struct audit_log *from, uint64_t from_ms, struct audit_log *to, uint64_t to_ms)
+static uint32_t send(const struct audit_log *from, uint64_t from_ms, struct audit_log *to,
+                     uint64_t to_ms)
 {
     struct buf bytes = BUF_INIT;
     uint32_t news = 0;
@@ -36,7 +37,8 @@ static void a_result_spreads_once_and_is_never_lost(void **state)
 {
     (void)state;
     static struct audit_log a, b, late;
-    struct audit_record o = {.id = 7, .at_ms = NOON, .member = 2, .pid = 99, .user = "alice as root"};
+    struct audit_record o = {
+        .id = 7, .at_ms = NOON, .member = 2, .pid = 99, .user = "alice as root"};
 
     assert_non_null(audit_log_record(&a, o));
     assert_true(audit_log_is_under_way(&a, 2, 99) && !audit_log_is_under_way(&a, 1, 99));

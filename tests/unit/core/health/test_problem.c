@@ -31,8 +31,8 @@ static const struct problem *look(struct start_times *onsets, uint64_t now, enum
     return list.count ? list.items : NULL;
 }
 
-static void tell(const struct start_times *from, uint64_t sent, struct start_times *to, uint64_t now,
-                 bool is_of_leader)
+static void tell(const struct start_times *from, uint64_t sent, struct start_times *to,
+                 uint64_t now, bool is_of_leader)
 {
     struct blob *told = start_times_send(from, sent);
 
@@ -147,7 +147,8 @@ static void the_advice_can_be_pasted(void **state)
     assert_non_null(strstr(list.items[2].advice, "raftctl resume NAME."));
 }
 
-/* Otherwise a member that was down gets the outages of a lost quorum before it learns of that loss. */
+/* Otherwise a member that was down gets the outages of a lost quorum before it learns of that
+ * loss. */
 static void a_new_leader_passes_on_the_times_of_a_follower_before_its_next_look(void **state)
 {
     struct start_times survivor = {}, leader = {}, follower = {};

@@ -126,7 +126,8 @@ static void an_own_move_has_10_s_or_twice_the_start_up_time(void **)
     assert_in_range(service_age_ms(status, SERVICE_WENT_DOWN, now), 70 * SECOND, 72 * SECOND);
 }
 
-/* In any other cluster, the missing service is a critical problem, which a mere start does not end. */
+/* In any other cluster, the missing service is a critical problem, which a mere start does not
+ * end. */
 static void a_late_first_start_keeps_its_allowance_in_a_new_cluster(void **)
 {
     for (int is_new = 0; is_new < 2; is_new++) {

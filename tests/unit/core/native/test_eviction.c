@@ -4,7 +4,7 @@
 #include "../call/desk.h"
 #include "../state/build.h"
 #include "core/node/locks/eviction.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 #define NONE ((struct admin_request){0})
 #define LEASE(id) ((struct admin_request){.lease = (id)})

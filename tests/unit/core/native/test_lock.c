@@ -1,4 +1,5 @@
-/* Random steps on the lock "m", compared with a model: lock.c, and contest.c with only_candidates. */
+/* Random steps on the lock "m", compared with a model: lock.c, and lock_queue.c with
+ * only_candidates. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -16,8 +17,8 @@ enum { CLIENTS = 6, NATIVE = 4, SEEDS = 60, STEPS = 300, MANY = 20 };
 
 struct client {
     struct lock_queue_entry contest; /* those from NATIVE on are clients of etcd */
-    uint64_t place;         /* in the model: the revision at which it entered; 0: not in the line */
-    uint64_t ahead;         /* the place before its own, at its last look; 0: none */
+    uint64_t place; /* in the model: the revision at which it entered; 0: not in the line */
+    uint64_t ahead; /* the place before its own, at its last look; 0: none */
 };
 
 static struct client clients[CLIENTS];
@@ -172,7 +173,7 @@ static void begin(unsigned other_keys)
     for (unsigned i = 0; i < CLIENTS; i++) {
         clients[i] = (struct client){0};
         lock_queue_init(&clients[i].contest, name->data, name->size,
-                     i ? 7ULL * i : STATE_LEASE_ID_MAX);
+                        i ? 7ULL * i : STATE_LEASE_ID_MAX);
         clients[i].contest.only_candidates = i < NATIVE;
         run(STATE_OP_GRANT, NULL, 0, clients[i].contest.lease);
     }

@@ -8,7 +8,7 @@
 
 #include "base/err.h"
 #include "core/native/lock.h"
-#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_queue.h"
 
 static void apply(struct state *s, struct blob *txn)
 {

@@ -5,10 +5,10 @@
 #include "../call/desk.h"
 #include "core/call/skip.h"
 #include "core/native/lock.h"
-#include "core/node/locks/contest.h"
 #include "core/node/locks/lock_end.h"
-#include "core/state/notes.h"
-#include "core/state/own.h"
+#include "core/node/locks/lock_queue.h"
+#include "core/state/internal_keys.h"
+#include "core/state/status_record.h"
 
 #define TO(id) ((struct admin_request){.member_id = (id)})
 #define LEASE(id) ((struct admin_request){.lease = (id), .yields = true})
@@ -47,7 +47,8 @@ static void enter(uint64_t lease, raft_id member, bool yields, uint64_t ttl_s)
 static void evict(uint64_t lease)
 {
     struct internal_key key;
-    const struct state_op put = candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, lease, &key);
+    const struct state_op put =
+        candidate_flag_op(STATE_OP_PUT, CANDIDATE_FLAG_EVICTED, lease, &key);
 
     apply(state_txn_of(NULL, &put));
 }
@@ -308,7 +309,8 @@ static void a_second_entry_stores_the_note_and_is_no_choice(void **state)
     (void)desk_answer(ask(NATIVE_ENTER, entry));
     entry.record_flags |= CANDIDATE_RETESTS;
     (void)desk_answer(ask(NATIVE_ENTER, entry));
-    assert_int_equal(status_record_find(state_now(), cursor_over("a", 1), 2).flags, entry.record_flags);
+    assert_int_equal(status_record_find(state_now(), cursor_over("a", 1), 2).flags,
+                     entry.record_flags);
     assert_int_equal(hold_consulting(2, 0), 0);
     assert_string_equal(line_text(), "12*");
 }
@@ -487,7 +489,8 @@ static void a_late_release_passes_no_holder(void **state)
 
 static void a_removal_passes_the_contestants_of_its_member_and_keeps_them_out(void **state)
 {
-    const struct admin_request entry = {.lease = 2, .yields = true, .record_flags = CANDIDATE_DRAINABLE};
+    const struct admin_request entry = {
+        .lease = 2, .yields = true, .record_flags = CANDIDATE_DRAINABLE};
 
     desk_open(state, 3, 2);
     enter(1, 1, true, LONG_S);
@@ -568,10 +571,10 @@ static struct admin_request with_setup(uint64_t lease, uint64_t setup)
 static void enter_noted(uint64_t lease, uint64_t setup, uint32_t flags)
 {
     const struct status_record n = {.lease = lease,
-                           .flags = CANDIDATE_SERVICE | flags,
-                           .member = (raft_id)lease,
-                           .setup_hash = setup,
-                           .name = cursor_over("a", 1)};
+                                    .flags = CANDIDATE_SERVICE | flags,
+                                    .member = (raft_id)lease,
+                                    .setup_hash = setup,
+                                    .name = cursor_over("a", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 

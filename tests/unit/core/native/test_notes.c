@@ -1,9 +1,9 @@
 /* What a holder says about itself, and what others see of that. */
 #include "../call/desk.h"
-#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_queue.h"
 #include "core/node/peers/known.h"
-#include "core/state/notes.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
+#include "core/state/status_record.h"
 
 #define SAYS(id, ...) ((struct admin_request){.lease = (id), .yields = true, __VA_ARGS__})
 #define NOTHING ((struct admin_request){0})
@@ -68,10 +68,10 @@ static void a_holder_is_starting_whenever_it_does_not_run(void **state)
 
 static void no_other_contestant_becomes_starting(void **state)
 {
-    const struct admin_request requests[] = {SAYS(2, .record_flags = CANDIDATE_STARTS),
-                                             SAYS(1, .record_flags = CANDIDATE_SERVICE),
-                                             SAYS(1, .record_flags = CANDIDATE_STARTS | CANDIDATE_STOPPING),
-                                             SAYS(1, .record_flags = CANDIDATE_STARTS | CANDIDATE_STUCK)};
+    const struct admin_request requests[] = {
+        SAYS(2, .record_flags = CANDIDATE_STARTS), SAYS(1, .record_flags = CANDIDATE_SERVICE),
+        SAYS(1, .record_flags = CANDIDATE_STARTS | CANDIDATE_STOPPING),
+        SAYS(1, .record_flags = CANDIDATE_STARTS | CANDIDATE_STUCK)};
 
     open_line(state);
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
@@ -129,11 +129,11 @@ static void a_note_without_units_keeps_its_stored_bytes(void **state)
 {
     static const char bytes[] = "\2\0\0\0\3\0\0\0\4\0\0\0\0\0\0\0\1\0a\1w";
     const struct status_record note = {.lease = 1,
-                              .flags = CANDIDATE_SERVICE,
-                              .member = 3,
-                              .setup_hash = 4,
-                              .name = cursor_over("a", 1),
-                              .why = cursor_over("w", 1)};
+                                       .flags = CANDIDATE_SERVICE,
+                                       .member = 3,
+                                       .setup_hash = 4,
+                                       .name = cursor_over("a", 1),
+                                       .why = cursor_over("w", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 

@@ -1,12 +1,13 @@
 /* The record of a pause, its refusals, and what contestants are told. */
 #include "../call/desk.h"
-#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_queue.h"
 #include "core/node/peers/known.h"
-#include "core/state/notes.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
+#include "core/state/status_record.h"
 
 #define SAYS(id, flags)                                                                            \
-    ((struct admin_request){.lease = (id), .yields = true, .record_flags = CANDIDATE_ABILITIES | (flags)})
+    ((struct admin_request){                                                                       \
+        .lease = (id), .yields = true, .record_flags = CANDIDATE_ABILITIES | (flags)})
 #define NOTHING ((struct admin_request){0})
 #define STOP ((struct admin_request){.force = true})
 
@@ -44,7 +45,8 @@ static void enter(uint64_t lease, raft_id member, uint32_t abilities)
     contest.yields = true;
     contest.is_aware = abilities & CANDIDATE_DRAINABLE;
     contest.is_pausable = abilities & CANDIDATE_PAUSABLE;
-    (void)succeeds(desk.rig, transact(desk.rig, desk.id, lock_queue_enter(&contest, NULL, 0, 3600)));
+    (void)succeeds(desk.rig,
+                   transact(desk.rig, desk.id, lock_queue_enter(&contest, NULL, 0, 3600)));
     desk_run(100);
 }
 
@@ -63,7 +65,8 @@ static void a_paused_service_is_down_with_a_reason_or_without_a_holder(void **st
     (void)ask(NATIVE_PAUSE, NOTHING);
     assert_false(is_down_after(CANDIDATE_STARTS, "it has not paused yet"));
     assert_false(is_down_after(CANDIDATE_PAUSED, NULL));
-    assert_false(is_down_after(CANDIDATE_PAUSED | CANDIDATE_UNCONFIRMED, "the check failed on the standby"));
+    assert_false(
+        is_down_after(CANDIDATE_PAUSED | CANDIDATE_UNCONFIRMED, "the check failed on the standby"));
     assert_true(is_down_after(CANDIDATE_PAUSED, "a.service has stopped"));
     (void)ask(NATIVE_REVOKE, (struct admin_request){.lease = 1});
     assert_has(ask(NATIVE_PAUSE, NOTHING), "\"down\":true");

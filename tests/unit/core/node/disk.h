@@ -18,13 +18,13 @@ struct rig_disk {
     uint64_t entries_count, entries_capacity;
     struct disk_row *rows;
     uint32_t rows_count, rows_capacity;
-    struct state_rows staged; /* the parts of a snapshot. A restart does not delete them */
-    struct state_position mark;    /* what the rows are as of */
-    uint32_t readers;         /* open snapshots of the rows */
-    uint32_t opened;          /* snapshots ever opened */
-    uint32_t reads;           /* pieces ever read */
-    bool reads_fail;          /* reading a snapshot fails, as if it had been open for too long */
-    bool unreadable;          /* opening a snapshot fails */
+    struct state_rows staged;   /* the parts of a snapshot. A restart does not delete them */
+    struct state_position mark; /* what the rows are as of */
+    uint32_t readers;           /* open snapshots of the rows */
+    uint32_t opened;            /* snapshots ever opened */
+    uint32_t reads;             /* pieces ever read */
+    bool reads_fail;            /* reading a snapshot fails, as if it had been open for too long */
+    bool unreadable;            /* opening a snapshot fails */
 };
 
 void disk_clear(struct rig_disk *d);

@@ -186,7 +186,8 @@ static bool accepts(struct rig *g, raft_id by, raft_id of, const struct peer_hel
     node_refused(g->nodes[of], by, &refusal);
     g->woken[of] = true;
     if (!g->links[of][by].up) {
-        node_unreachable(g->nodes[of], by, refusal.code, refusal.why, (struct peer_dial_failure){0});
+        node_unreachable(g->nodes[of], by, refusal.code, refusal.why,
+                         (struct peer_dial_failure){0});
     }
     return false;
 }
@@ -217,7 +218,8 @@ static bool greet(struct rig *g, raft_id from, raft_id to)
         return false;
     }
     if (node_hello_check(g->nodes[from], &answer, &refusal)) {
-        node_unreachable(g->nodes[from], to, refusal.code, refusal.why, (struct peer_dial_failure){0});
+        node_unreachable(g->nodes[from], to, refusal.code, refusal.why,
+                         (struct peer_dial_failure){0});
         node_refused(g->nodes[to], from, &refusal);
         return false;
     }
@@ -241,14 +243,16 @@ static void dial(struct rig *g, raft_id from, const struct node_target *target)
     }
     if (g->dead[at] || (g->reaches && !g->reaches(from, target->address))) {
         (void)snprintf(why, sizeof why, "connection refused by %s", target->address);
-        node_unreachable(g->nodes[from], target->id, -RD_EUNREACHABLE, why, (struct peer_dial_failure){0});
+        node_unreachable(g->nodes[from], target->id, -RD_EUNREACHABLE, why,
+                         (struct peer_dial_failure){0});
     } else if (at != target->id) {
         (void)snprintf(why, sizeof why, "%s answers as node %u, not as node %u", target->address,
                        at, target->id);
         if (at != from) {
             (void)hear(g, from, at, &answer);
         }
-        node_unreachable(g->nodes[from], target->id, -RD_EINVALID, why, (struct peer_dial_failure){0});
+        node_unreachable(g->nodes[from], target->id, -RD_EINVALID, why,
+                         (struct peer_dial_failure){0});
     } else if (greet(g, from, at)) {
         l->up = true;
         memcpy(l->address, target->address, sizeof l->address);

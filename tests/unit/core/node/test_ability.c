@@ -1,4 +1,5 @@
-/* Voters that answer, but cannot write: changes, successors, reports, and the probe of an idle disk. */
+/* Voters that answer, but cannot write: changes, successors, reports, and the probe of an idle
+ * disk. */
 #include "leasing.h"
 
 enum { PROBE_MS = 10000, LAG_MS = 2000, SLACK_MS = 1000 };

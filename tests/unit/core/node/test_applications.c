@@ -1,4 +1,5 @@
-/* The leadership follows the application: when a leader hands over by itself, and to which voter. */
+/* The leadership follows the application: when a leader hands over by itself, and to which
+ * voter. */
 #include "asking.h"
 #include "leasing.h"
 

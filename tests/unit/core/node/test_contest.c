@@ -1,7 +1,7 @@
 /* A name has one holder, and its contestants win in the order in which they entered. */
 #include "leasing.h"
 
-#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_queue.h"
 
 /* With the leases 1 to 3. */
 static struct rig *begin(void **state)
@@ -20,12 +20,13 @@ static struct lock_queue_entry contest_of(const char *name, uint64_t lease)
     return c;
 }
 
-static struct lock_queue_entry enter(struct rig *g, const char *name, uint64_t lease, const char *value)
+static struct lock_queue_entry enter(struct rig *g, const char *name, uint64_t lease,
+                                     const char *value)
 {
     struct lock_queue_entry c = contest_of(name, lease);
 
-    lock_queue_entered(&c,
-                    succeeds(g, transact(g, 1, lock_queue_enter(&c, value, strlen(value), 0)))->results);
+    lock_queue_entered(
+        &c, succeeds(g, transact(g, 1, lock_queue_enter(&c, value, strlen(value), 0)))->results);
     return c;
 }
 
@@ -52,7 +53,8 @@ static void assert_holder(const struct rig *g, uint64_t revision, const char *va
 static void contestants_win_in_order(void **state)
 {
     struct rig *g = begin(state);
-    struct lock_queue_entry a = enter(g, "m", 3, "a"), b = enter(g, "m", 1, "b"), c = enter(g, "m", 2, "c");
+    struct lock_queue_entry a = enter(g, "m", 3, "a"), b = enter(g, "m", 1, "b"),
+                            c = enter(g, "m", 2, "c");
     struct state_kv kv;
 
     assert_int_equal(look(g, &a), LOCK_QUEUE_HOLDS);

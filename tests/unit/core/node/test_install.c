@@ -125,7 +125,8 @@ static void the_sender_waits_for_the_receivers_disk(void **state)
     assert_caught_up(&g);
 }
 
-/* Returns when the new rows are on disk, and node 3 has freed its keys but cannot read those rows. */
+/* Returns when the new rows are on disk, and node 3 has freed its keys but cannot read those
+ * rows. */
 static void run_until_loading(struct rig *g)
 {
     assert_false(run_until_step(g, UINT32_MAX));

@@ -1,5 +1,5 @@
 /* A member stays drained while a node asks for its removal. */
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 #include "leasing.h"
 
 enum { MARK = 7, TOKEN = 900000 };

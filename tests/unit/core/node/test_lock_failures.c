@@ -1,4 +1,5 @@
-/* The facts of a failed holder, on their way from its release to the history of locks and its file. */
+/* The facts of a failed holder, on their way from its release to the history of locks and its
+ * file. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_analysis.h"
 #include "core/node/locks/lock_history_file.h"
-#include "core/node/locks/lock_verdict.h"
+#include "core/node/locks/lock_queue.h"
 
 enum { LOCKS = 16, ROUNDS = LOCK_HISTORY_CHANGES };
 

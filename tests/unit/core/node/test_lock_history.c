@@ -1,4 +1,4 @@
-/* Tests of lock_history.h, lock_history_file.h, lock_verdict.h and lock_news.h. */
+/* Tests of lock_history.h, lock_history_file.h, lock_analysis.h and lock_news.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,12 +9,12 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "core/node/locks/contest.h"
+#include "core/node/locks/lock_analysis.h"
 #include "core/node/locks/lock_history_file.h"
 #include "core/node/locks/lock_news.h"
-#include "core/node/locks/lock_verdict.h"
+#include "core/node/locks/lock_queue.h"
 #include "core/state/forgotten.h"
-#include "core/state/own.h"
+#include "core/state/internal_keys.h"
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DAY = 24 * HOUR, TTL_S = 10 };
 
@@ -83,7 +83,8 @@ static void enter(const char *name, uint64_t lease)
     lock_queue_init(&c, name, strlen(name), lease);
     c.member = (raft_id)(lease % 10);
     c.yields = yields;
-    assert_int_equal(apply(lock_queue_enter(&c, "v", 1, state_lease(s, lease) ? 0 : TTL_S), false), 0);
+    assert_int_equal(apply(lock_queue_enter(&c, "v", 1, state_lease(s, lease) ? 0 : TTL_S), false),
+                     0);
 }
 
 static void leave(uint64_t lease, enum lock_end end)

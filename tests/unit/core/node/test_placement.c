@@ -1,9 +1,12 @@
 /* The traces of the table of applications, and of the moves that it causes. A line is one of these:
  *
  *   cluster N                    N voters, and node 1 leads
- *   start NODES NAME [OPTION]... a copy on each of these nodes, such as 23. It has no name if NAME begins with
- *                                `.`. Options: stream, root, timed. lasts=MS: it fails after so much work,
- *                                or with `exits` it ends with 0, and its unit restarts it after 1 s or
+ *   start NODES NAME [OPTION]... a copy on each of these nodes, such as 23. It has no name if NAME
+ * begins with
+ *                                `.`. Options: stream, root, timed. lasts=MS: it fails after so
+ * much work,
+ *                                or with `exits` it ends with 0, and its unit restarts it after 1
+ * s or
  *                                after restart=MS. check=MS: it passes its check after so much work
  *                                user=UID. command=HASH: its command line
  *   stop, fail, finish NODES NAME [root] [user=UID]
@@ -17,9 +20,9 @@
  *   claims                       the nodes that have had a claim, since the last such line
  *   wait SECONDS
  *
- * The right side has each new leader, with its motive, and then the table of the last one if that has
- * changed. `!` marks an application that makes the cluster degraded, and `?` a copy that is proving.
- * `shared on` is the problem application_name_shared. */
+ * The right side has each new leader, with its motive, and then the table of the last one if that
+ * has changed. `!` marks an application that makes the cluster degraded, and `?` a copy that is
+ * proving. `shared on` is the problem application_name_shared. */
 #include <stdio.h>
 
 #include "asking.h"
@@ -89,8 +92,8 @@ static void act(struct copy *c)
 static void note_leader(void)
 {
     static const char *const motives[HANDOVER_REASONS] = {"",          "/space",   "/links",
-                                                 "/absent",   "/stopped", "/failed",
-                                                 "/majority", "/drained", "/priority"};
+                                                          "/absent",   "/stopped", "/failed",
+                                                          "/majority", "/drained", "/priority"};
 
     for (raft_id id = 1; id <= g.count; id++) {
         if (!g.dead[id] && rig_view(&g, id).state == RAFT_LEADER &&

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "core/survey/survey.h"
+#include "core/survey/problem_scan.h"
 
 /* Returns the subjects of that code at this member, or else their advice. */
 static const char *listed(struct rig *g, raft_id at, enum problem_code code, bool wants_advice)
@@ -14,7 +14,7 @@ static const char *listed(struct rig *g, raft_id at, enum problem_code code, boo
     struct buf line = BUF_INIT;
 
     problem_scan_run(&(struct problem_scan){0}, g->nodes[at],
-                &(struct scan_input){.now = g->now, .locks = &no_locks}, &result, &line);
+                     &(struct scan_input){.now = g->now, .locks = &no_locks}, &result, &line);
     line.size = 0;
     for (uint32_t i = 0; i < result.problems.count; i++) {
         const struct problem *p = &result.problems.items[i];

@@ -1,8 +1,8 @@
 /* Locks and leases have a reserve above the quota. */
 #include <stdio.h>
 
-#include "core/node/locks/contest.h"
 #include "core/node/locks/eviction.h"
+#include "core/node/locks/lock_queue.h"
 #include "core/state/runs.h"
 #include "leasing.h"
 

@@ -190,7 +190,8 @@ static void a_member_in_another_cluster_is_reported_while_it_answers(void **stat
     node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "no answer", (struct peer_dial_failure){0});
     node_unreachable(g.nodes[1], 4, -RD_EWRONG_CLUSTER, "no member", (struct peer_dial_failure){0});
     assert_string_equal(reason(&g, 1), "");
-    node_unreachable(g.nodes[1], 2, -RD_EWRONG_CLUSTER, "another cluster", (struct peer_dial_failure){0});
+    node_unreachable(g.nodes[1], 2, -RD_EWRONG_CLUSTER, "another cluster",
+                     (struct peer_dial_failure){0});
     assert_non_null(strstr(reason(&g, 1), "two clusters: n2 answers for another cluster"));
     rig_run(&g, 6000);
     assert_string_equal(reason(&g, 1), "");
@@ -205,7 +206,8 @@ static void an_unknown_authority_shows_another_cluster_only_with_another_id(void
     rig_grow(&g, 3, 3);
     node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "", (struct peer_dial_failure){.foreign = 2});
     assert_string_equal(reason(&g, 1), "");
-    node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "", (struct peer_dial_failure){.foreign = 22});
+    node_unreachable(g.nodes[1], 2, -RD_EUNREACHABLE, "",
+                     (struct peer_dial_failure){.foreign = 22});
     assert_non_null(strstr(reason(&g, 1), "two clusters: n2 answers for another cluster"));
     rig_done(&g);
 }

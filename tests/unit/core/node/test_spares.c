@@ -1,5 +1,6 @@
-/* When a learner takes the vote of a dead voter by itself. docs/design/membership.md has the rules. */
-#include "core/state/own.h"
+/* When a learner takes the vote of a dead voter by itself. docs/design/membership.md has the
+ * rules. */
+#include "core/state/internal_keys.h"
 #include "leasing.h"
 
 enum { AFTER_MS = 10000, SOON_MS = 2000, LONG_MS = 3 * AFTER_MS };
@@ -29,7 +30,8 @@ static void restart(struct rig *g, raft_id id)
     set_everywhere(g);
 }
 
-/* `roles` has a letter for each node: v is a voter, l a learner, and p a learner with auto_promote. */
+/* `roles` has a letter for each node: v is a voter, l a learner, and p a learner with
+ * auto_promote. */
 static void assert_roles(struct rig *g, mono_ms after, const char *roles)
 {
     char found[RIG_NODES_MAX + 1] = "";

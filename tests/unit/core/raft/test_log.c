@@ -359,10 +359,12 @@ static void agreement_ends_at_the_base(void **state)
     rlog_trim(&l, &p);
     assert_int_equal(rlog_last_possible_match(&l, 6, 5), 6);
     assert_int_equal(rlog_last_possible_match(&l, 6, 3), 5);
-    assert_int_equal(rlog_last_possible_match(&l, 6, 2), 4); /* what is trimmed cannot be compared */
+    assert_int_equal(rlog_last_possible_match(&l, 6, 2),
+                     4); /* what is trimmed cannot be compared */
     assert_int_equal(rlog_last_possible_match(&l, 5, 0), 4);
     assert_int_equal(rlog_last_possible_match(&l, 4, 0), 4);
-    assert_int_equal(rlog_last_possible_match(&l, 2, 9), 2); /* below the base: the index that was given */
+    assert_int_equal(rlog_last_possible_match(&l, 2, 9),
+                     2); /* below the base: the index that was given */
     assert_int_equal(rlog_last_possible_match(&l, 0, 0), 0);
     rlog_done(&l);
 }

@@ -1,5 +1,5 @@
-/* The history over a stop (saved.h), and watches that pass a gap in it (watch.h). */
-#include "core/state/own.h"
+/* The history over a stop (saved_history.h), and watches that pass a gap in it (watch.h). */
+#include "core/state/internal_keys.h"
 #include "core/state/summary.h"
 #include "watching.h"
 

@@ -245,8 +245,8 @@ static void assert_same_answer(const struct model *m, const struct state_answer 
 struct watcher {
     struct watch *watch;
     struct watch_options wish; /* `start` is never 0 */
-    uint32_t pace;          /* chance per million that it reads in a step */
-    unsigned at;            /* it needs no event before this one */
+    uint32_t pace;             /* chance per million that it reads in a step */
+    unsigned at;               /* it needs no event before this one */
     uint64_t from; /* unless it is idle, it may be cancelled when this revision is dropped */
     bool idle, taken;
 };

@@ -10,7 +10,7 @@
 
 #include "../../../lib/chance.h"
 #include "base/prng.h"
-#include "core/state/saved.h"
+#include "core/state/saved_history.h"
 #include "core/state/summary.h"
 
 enum { SEEDS = 12, CHANGES = 4000, KEY_MAX = SUMMARY_KEY_SIZE + 8, BUSY_KEYS = 50000 };

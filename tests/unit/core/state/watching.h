@@ -12,7 +12,7 @@
 
 #include "../../../lib/load_rows.h"
 #include "build.h"
-#include "core/state/saved.h"
+#include "core/state/saved_history.h"
 #include "core/state/watch.h"
 
 static const struct saved_owner OWNER = {.cluster.bytes = {1}, .store.bytes = {2}};

@@ -2,7 +2,7 @@
  * in some tests, and never has a holder. */
 #include "../node/asking.h"
 #include "../node/leasing.h"
-#include "core/survey/survey.h"
+#include "core/survey/problem_scan.h"
 
 enum { NODES = 3, MINUTE_MS = 60000 };
 
@@ -10,18 +10,18 @@ static struct {
     struct rig *rig;
     struct problem_scan surveys[NODES + 1];
     struct scan_result seen[NODES + 1]; /* at the last look */
-    struct application_list listed;       /* locks */
+    struct application_list listed;     /* locks */
 } w;
 
 static void look(raft_id id)
 {
     static struct lock_scan locks;
     const struct scan_input in = {.now = w.rig->now,
-                                    .wall_ms = rig_wall_ms(w.rig),
-                                    .listed = &w.listed,
-                                    .locks = &locks,
-                                    .free_bytes = HEALTH_UNKNOWN,
-                                    .reserve_bytes = HEALTH_UNKNOWN};
+                                  .wall_ms = rig_wall_ms(w.rig),
+                                  .listed = &w.listed,
+                                  .locks = &locks,
+                                  .free_bytes = HEALTH_UNKNOWN,
+                                  .reserve_bytes = HEALTH_UNKNOWN};
     struct buf line = BUF_INIT;
 
     lock_scan_all(w.rig->nodes[id], in.now, in.wall_ms, &locks);

@@ -1,8 +1,8 @@
 /* When the outage of a service is critical. `sim --truth` holds the same rules against clients. */
 #include "../node/leasing.h"
-#include "core/node/locks/contest.h"
 #include "core/node/locks/lock_end.h"
-#include "core/survey/survey.h"
+#include "core/node/locks/lock_queue.h"
+#include "core/survey/problem_scan.h"
 
 enum { NODES = 3, TTL_S = 10, START_MS = 60000, STEP_MS = 100 };
 
@@ -25,11 +25,11 @@ static void look(raft_id id)
     static struct lock_scan locks;
     static struct scan_result seen;
     const struct scan_input in = {.now = w.rig->now,
-                                    .wall_ms = rig_wall_ms(w.rig),
-                                    .listed = &w.listed,
-                                    .locks = &locks,
-                                    .free_bytes = HEALTH_UNKNOWN,
-                                    .reserve_bytes = HEALTH_UNKNOWN};
+                                  .wall_ms = rig_wall_ms(w.rig),
+                                  .listed = &w.listed,
+                                  .locks = &locks,
+                                  .free_bytes = HEALTH_UNKNOWN,
+                                  .reserve_bytes = HEALTH_UNKNOWN};
     struct buf line = BUF_INIT;
 
     lock_scan_all(w.rig->nodes[id], in.now, in.wall_ms, &locks);
@@ -362,8 +362,10 @@ static void apply(struct blob *txn)
 
 static void note(uint64_t lease, uint32_t flags)
 {
-    const struct status_record n = {
-        .lease = lease, .flags = CANDIDATE_SERVICE | flags, .member = 1, .name = cursor_over("a", 1)};
+    const struct status_record n = {.lease = lease,
+                                    .flags = CANDIDATE_SERVICE | flags,
+                                    .member = 1,
+                                    .name = cursor_over("a", 1)};
     struct buf memory = BUF_INIT;
     struct state_txn txn;
 
@@ -636,7 +638,8 @@ static void restart_lock(void)
     enter(w.waiting = 5, 2);
 }
 
-/* The lock is not listed, but has a file. Its first transaction has the note, as that of raftctl. */
+/* The lock is not listed, but has a file. Its first transaction has the note, as that of
+ * raftctl. */
 static void run_lock_briefly(void)
 {
     static uint64_t lease = 10;

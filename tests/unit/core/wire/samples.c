@@ -134,9 +134,9 @@ static void sample_hello(struct prng *p, struct peer_hello *h)
         if (prng_chance(p, 500000)) {
             struct peer_promises *seen = &h->bindings[i].promises;
             *seen = (struct peer_promises){.process = prng_next(p),
-                                         .term = sample_number(p),
-                                         .index = sample_number(p),
-                                         .voted = prng_chance(p, 500000)};
+                                           .term = sample_number(p),
+                                           .index = sample_number(p),
+                                           .voted = prng_chance(p, 500000)};
             seen->log_term = prng_range(p, 0, seen->term + 1);
         }
     }

@@ -133,7 +133,8 @@ struct peer_problems sample_problems(struct prng *p)
         memset(findings[i].detail, 'x', prng_range(p, 0, PEER_DETAIL_SIZE));
     }
     for (size_t i = 0; i < ages; i++) {
-        onsets[i] = (struct sent_start_time){prng_range(p, 0, UINT64_MAX), prng_range(p, 0, 1ULL << 42)};
+        onsets[i] =
+            (struct sent_start_time){prng_range(p, 0, UINT64_MAX), prng_range(p, 0, 1ULL << 42)};
     }
     return (struct peer_problems){count ? blob_copy(findings, count * sizeof *findings) : NULL,
                                   ages ? blob_copy(onsets, ages * sizeof *onsets) : NULL,

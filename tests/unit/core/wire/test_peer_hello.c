@@ -143,10 +143,10 @@ static void test_largest_hellos_fit(void **arg)
         h.bindings[i].id = UINT32_MAX - i;
         h.bindings[i].store = h.store;
         h.bindings[i].promises = (struct peer_promises){.process = UINT64_MAX,
-                                                  .term = INT64_MAX,
-                                                  .index = INT64_MAX,
-                                                  .log_term = INT64_MAX,
-                                                  .voted = true};
+                                                        .term = INT64_MAX,
+                                                        .index = INT64_MAX,
+                                                        .log_term = INT64_MAX,
+                                                        .voted = true};
     }
     h.found_count = PEER_FOUND_MAX;
     for (uint32_t i = 0; i < h.found_count; i++) {

@@ -121,7 +121,9 @@ static void test_rows_that_do_not_fit_leave_the_counts(void **arg)
     assert_non_null(out.progress->members[RAFT_VOTERS_MAX - 1].instance_list);
     assert_null(out.progress->members[RAFT_MEMBERS_MAX - 1].instance_list);
     for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        blob_unref(out.progress->members[i].instance_list ? NULL : blob_take(&msg.progress->members[i].instance_list));
+        blob_unref(out.progress->members[i].instance_list
+                       ? NULL
+                       : blob_take(&msg.progress->members[i].instance_list));
     }
     assert_peer_equal(&msg, &out);
     peer_msg_done(&out);

@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
+#include "raftctl/cluster/health_check.h"
 #include "raftctl/cluster/plugin.h"
 #include "raftctl/cluster/status.h"
-#include "raftctl/cluster/verdict.h"
 
 #define HEALTH(word, tolerates)                                                                    \
     "'health':{'status':'" word "','summary':'" word ": line; the worst','tolerates':" #tolerates  \

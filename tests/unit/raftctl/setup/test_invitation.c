@@ -9,7 +9,7 @@
 
 #include "base/base64.h"
 #include "base/crc.h"
-#include "raftctl/setup/authority.h"
+#include "raftctl/setup/ca.h"
 #include "raftctl/setup/invitation.h"
 #include "raftctl/setup/secret.h"
 
@@ -219,7 +219,8 @@ static void plain_names_survive_the_configuration(void **state)
                                          "a#b", "a ;b", "\"a\"", "\xff",      "a\xe2\x80\xae"};
 
     (void)state;
-    assert_true(invitation_is_plain_name("web-2.example") && invitation_is_plain_name("Z\xc3\xbcrich 1"));
+    assert_true(invitation_is_plain_name("web-2.example") &&
+                invitation_is_plain_name("Z\xc3\xbcrich 1"));
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         assert_false(invitation_is_plain_name(others[i]));
     }

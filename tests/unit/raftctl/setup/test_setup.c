@@ -95,10 +95,10 @@ static void chooses_where_to_listen(void **state)
         assert_true(endpoint_reaches_listener(&own, &listen));
     }
     assert_int_not_equal(endpoint_parse("a:0", ENDPOINT_PORT, &own), 0);
-    assert_false(
-        endpoint_reaches_listener(&(struct host_port){"2001:db8::1", 1}, &(struct host_port){"0.0.0.0", 1}));
-    assert_false(
-        endpoint_reaches_listener(&(struct host_port){"192.0.2.1", 1}, &(struct host_port){"127.0.0.1", 1}));
+    assert_false(endpoint_reaches_listener(&(struct host_port){"2001:db8::1", 1},
+                                           &(struct host_port){"0.0.0.0", 1}));
+    assert_false(endpoint_reaches_listener(&(struct host_port){"192.0.2.1", 1},
+                                           &(struct host_port){"127.0.0.1", 1}));
     assert_true(units_same_address("[2001:DB8:0::1]:1", "[2001:db8::1]:1"));
     assert_false(units_same_address("a:1", "a:2"));
 }

@@ -398,8 +398,9 @@ static void the_details_of_a_lock(void **state)
     scene.lock_refusal = "raftd is older";
     expect("", "\nhistory   raftd is older\n");
     shown.size = 0;
-    render_history(&(struct command_result){NULL, &(struct invocation){.set[OPT_LOCK] = true}, history},
-                   &shown);
+    render_history(
+        &(struct command_result){NULL, &(struct invocation){.set[OPT_LOCK] = true}, history},
+        &shown);
     assert_non_null(strstr(buf_str(&shown), "died\n1970-01-03 01:59:00  db1 "));
     json_decref(history);
     make(1, 1, "postgres://a-host-with-a-long-name.example.org:5432/one");

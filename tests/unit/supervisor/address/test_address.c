@@ -11,7 +11,7 @@
 
 #include "base/mono.h"
 #include "supervisor/address/cidr.h"
-#include "supervisor/address/timely.h"
+#include "supervisor/address/deadline_send.h"
 #include "supervisor/rules/lifetime.h"
 #include "supervisor/rules/vacancy.h"
 
@@ -64,8 +64,8 @@ static void knows_subnets_and_hosts(void **state)
 
 /* ---- Lifetimes ---- */
 
-/* Renewals take `answer_ms`, and end after `count`. The address is never absent before its end, which
- * is as late as the kernel allows. */
+/* Renewals take `answer_ms`, and end after `count`. The address is never absent before its end,
+ * which is as late as the kernel allows. */
 static void live(uint64_t ttl_ms, uint64_t answer_ms, uint32_t count)
 {
     struct address_lifetime l = lifetime_of(ttl_ms);
@@ -103,7 +103,8 @@ static void lasts_while_renewals_come_and_ends_before_the_lease(void **state)
     }
 }
 
-/* Renewals come until `lost_at`. The filter is silent from the removal until the kernel has done it, too. */
+/* Renewals come until `lost_at`. The filter is silent from the removal until the kernel has done
+ * it, too. */
 static void with_a_filter_it_lasts_until_a_tenth_is_left(void **state)
 {
     (void)state;

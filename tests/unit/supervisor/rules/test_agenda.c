@@ -7,9 +7,10 @@
  *      2000 b.service crashes                   a change of a unit at that time
  *
  * The time runs up to that of each line. On the right is all that happens meanwhile and then,
- * except for looks. Other events are `pause`, `resume`, `start-paused`, `wait`, `done`, `error "TEXT"`, `reloaded`, `sealed` and
- * `fitness`. systemd `hangs`, `refuses` or `answers`, and the place of the gates is `read-only` or
- * `writable`. take_sight() has the words for a package manager. */
+ * except for looks. Other events are `pause`, `resume`, `start-paused`, `wait`, `done`, `error
+ * "TEXT"`, `reloaded`, `sealed` and `fitness`. systemd `hangs`, `refuses` or `answers`, and the
+ * place of the gates is `read-only` or `writable`. take_sight() has the words for a package
+ * manager. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -54,16 +55,16 @@ static struct unit_event event_of(const char *line, const char *text)
     static const struct {
         const char *word;
         struct unit_event event;
-    } events[] = {
-        {"start", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_START}},
-        {"stop", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_STOP}},
-        {"kill", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_KILL}},
-        {"pause", {.type = UNIT_EVENT_PAUSED, .is_paused = true}},
-        {"resume", {.type = UNIT_EVENT_PAUSED}},
-        {"start-paused", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_START, .is_paused = true}},
-        {"done", {.type = UNIT_EVENT_ACTED}},
-        {"error", {.type = UNIT_EVENT_ACTED, .has_failed = true}},
-        {"reloaded", {.type = UNIT_EVENT_RELOADED}}};
+    } events[] = {{"start", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_START}},
+                  {"stop", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_STOP}},
+                  {"kill", {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_KILL}},
+                  {"pause", {.type = UNIT_EVENT_PAUSED, .is_paused = true}},
+                  {"resume", {.type = UNIT_EVENT_PAUSED}},
+                  {"start-paused",
+                   {.type = UNIT_EVENT_COMMAND, .command = UNIT_COMMAND_START, .is_paused = true}},
+                  {"done", {.type = UNIT_EVENT_ACTED}},
+                  {"error", {.type = UNIT_EVENT_ACTED, .has_failed = true}},
+                  {"reloaded", {.type = UNIT_EVENT_RELOADED}}};
     struct unit_event event = {.type = UNIT_EVENT_TIMER};
 
     for (size_t i = 0; i < COUNT(events); i++) {
@@ -120,12 +121,12 @@ static void run_event(const char *line, const char *text, struct buf *right)
 static void run_line(const char *line, const char *text, struct buf *right)
 {
     if (has(line, "lock")) {
-        const struct unit_machine_settings settings = {.grace_ms = number(line, "grace=", 90000),
-                                                 .start_ms = number(line, "check-start=", 0),
-                                                 .kills_mount_users = has(line, "force-unmount"),
-                                                 .is_dry = has(line, "dry-run"),
-                                                 .overrides.needs_no_barrier =
-                                                     has(line, "barrier=none")};
+        const struct unit_machine_settings settings = {
+            .grace_ms = number(line, "grace=", 90000),
+            .start_ms = number(line, "check-start=", 0),
+            .kills_mount_users = has(line, "force-unmount"),
+            .is_dry = has(line, "dry-run"),
+            .overrides.needs_no_barrier = has(line, "barrier=none")};
 
         world_begin(&w, &settings, has(line, "leftovers"));
         take_words(line, true);
@@ -158,9 +159,9 @@ static bool ends_with_a_named_unit(const struct model *m)
             const size_t unit = i / COUNT(relations);
             const char *other = world_get(&w.units[unit], relations[i % COUNT(relations)]);
 
-            ends[unit] |=
-                unit < w.agenda.group.named || (*other && !unit_name_has_suffix(names[unit], ".target") &&
-                                               ends[world_unit(&w, other) - w.units]);
+            ends[unit] |= unit < w.agenda.group.named ||
+                          (*other && !unit_name_has_suffix(names[unit], ".target") &&
+                           ends[world_unit(&w, other) - w.units]);
         }
     }
     return ends[m - w.units];
@@ -186,7 +187,8 @@ static void make_units(void)
                                             "Triggers", "OnFailure", "After"};
     char word[64];
 
-    world_begin(&w, &(struct unit_machine_settings){.grace_ms = 3000}, prng_range(&prng, 0, 4) == 0);
+    world_begin(&w, &(struct unit_machine_settings){.grace_ms = 3000},
+                prng_range(&prng, 0, 4) == 0);
     for (size_t i = 0, named = 1 + prng_range(&prng, 0, 3); i < COUNT(names); i++) {
         (void)world_unit(&w, names[i]);
         world_set(&w, &w.units[i], prng_range(&prng, 0, 4) ? "-hidden" : "hidden");
@@ -209,11 +211,14 @@ static void disturb(bool *holds)
     static const char *const changes[] = {"runs",  "crashes", "fails", "ends",  "slow",
                                           "-slow", "busy",    "-busy", "leaves"};
     const uint64_t kind = prng_range(&prng, 0, 12);
-    struct unit_event event = {.type = kind == 0 ? UNIT_EVENT_RELOADED : UNIT_EVENT_TIMER, .text = ""};
+    struct unit_event event = {.type = kind == 0 ? UNIT_EVENT_RELOADED : UNIT_EVENT_TIMER,
+                               .text = ""};
 
     if (kind <= 3 && kind > 0 && (*holds || w.report.news == UNIT_REPORT_FIT)) {
         event.type = UNIT_EVENT_COMMAND;
-        event.command = !*holds ? UNIT_COMMAND_START : kind == 1 ? UNIT_COMMAND_KILL : UNIT_COMMAND_STOP;
+        event.command = !*holds     ? UNIT_COMMAND_START
+                        : kind == 1 ? UNIT_COMMAND_KILL
+                                    : UNIT_COMMAND_STOP;
         *holds = !*holds;
     } else if (kind == 4) {
         w.hangs = !w.hangs && prng_range(&prng, 0, 2);

@@ -1,4 +1,5 @@
-/* The traces of traces/attach. A line is `attach [interval=MS] [timeout=MS] [stored]`, or a time and:
+/* The traces of traces/attach. A line is `attach [interval=MS] [timeout=MS] [stored]`, or a time
+ * and:
  *
  *      hold, release, retune [interval=MS] [timeout=MS]
  *      here, elsewhere, fails, moved       the call ends

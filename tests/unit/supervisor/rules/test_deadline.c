@@ -18,7 +18,7 @@ static int begin(void **state)
 
 /* Asked at one time, answered at another. */
 static enum deadline_decision ask(uint64_t asked, uint64_t answered, bool leads, uint64_t fence,
-                                 uint64_t remaining)
+                                  uint64_t remaining)
 {
     struct deadline_answer a = {.is_leader = leads, .fence = fence, .remaining_ms = remaining};
 

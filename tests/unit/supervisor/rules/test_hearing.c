@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "supervisor/rules/hearing.h"
+#include "supervisor/rules/probe_round.h"
 
 static const struct mac one_mac = {{2, 1}}, other_mac = {{2, 2}};
 

@@ -1,7 +1,7 @@
-/* Three hosts share a lock and a provider, with seeded faults: the API fails, hangs, and carries out
- * requests late; tokens are bad; hosts freeze and restart; a person moves the address or pauses the
- * lock. The rules are checked against what the hosts were told. When the faults end, the address has
- * to reach a holder. */
+/* Three hosts share a lock and a provider, with seeded faults: the API fails, hangs, and carries
+ * out requests late; tokens are bad; hosts freeze and restart; a person moves the address or pauses
+ * the lock. The rules are checked against what the hosts were told. When the faults end, the
+ * address has to reach a holder. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -102,8 +102,8 @@ void world_set(struct world *w, struct model *m, const char *word)
             put(m, "ActiveState", states[i].active);
             put(m, "SubState", states[i].sub);
             put(m, "Result", states[i].result);
-            m->has_processes =
-                states[i].has_processes && unit_name_has_suffix(m->name, ".service") && !is_set_up(m);
+            m->has_processes = states[i].has_processes &&
+                               unit_name_has_suffix(m->name, ".service") && !is_set_up(m);
             (void)snprintf(number, sizeof number, "%u", ++w->invocations);
             if (states[i].is_new) {
                 put(m, "InvocationID", number);
@@ -257,8 +257,8 @@ static void write_gates(struct world *w, struct unit_event *out)
     for (struct model *m = w->units; !w->is_read_only && m < w->units + w->count; m++) {
         const struct unit_slot *s = unit_group_find(t, m->name);
         const char *gate = !s || !unit_slot_needs_gate(s) ? NULL
-                           : unit_group_is_named(t, s)     ? GATE_OF_NAMED
-                                                     : GATE_OF_COMPANION;
+                           : unit_group_is_named(t, s)    ? GATE_OF_NAMED
+                                                          : GATE_OF_COMPANION;
 
         m->needs = gate && s->is_picked ? s->needs : m->needs;
         if (!gate == !m->gate || (gate ? !s->is_picked : !unit_machine_knows_group(&w->agenda))) {
@@ -269,7 +269,8 @@ static void write_gates(struct world *w, struct unit_event *out)
         say(w, !gate ? "free " : s->is_handler ? "gate the handler " : "gate ");
         buf_put_str(&w->story, m->name);
     }
-    for (uint32_t i = 0; !w->is_read_only && i < t->named && unit_machine_knows_group(&w->agenda); i++) {
+    for (uint32_t i = 0; !w->is_read_only && i < t->named && unit_machine_knows_group(&w->agenda);
+         i++) {
         out->has_changed |= write_order(w, &t->slots[i]);
     }
 }
@@ -369,12 +370,13 @@ static void kill_processes(struct world *w, enum unit_action chore)
 
 static void do_chore(struct world *w, enum unit_action chore, const struct unit_actions *all)
 {
-    static const char *const verbs[UNIT_ACTION_TYPES] = {[UNIT_ACTION_RESET_FAILED] = "reset",
-                                                   [UNIT_ACTION_START] = "start",
-                                                   [UNIT_ACTION_LAUNCH] = "launch",
-                                                   [UNIT_ACTION_STOP] = "stop",
-                                                   [UNIT_ACTION_END_USERS] = "end the users of",
-                                                   [UNIT_ACTION_KILL_USERS] = "kill the users of"};
+    static const char *const verbs[UNIT_ACTION_TYPES] = {
+        [UNIT_ACTION_RESET_FAILED] = "reset",
+        [UNIT_ACTION_START] = "start",
+        [UNIT_ACTION_LAUNCH] = "launch",
+        [UNIT_ACTION_STOP] = "stop",
+        [UNIT_ACTION_END_USERS] = "end the users of",
+        [UNIT_ACTION_KILL_USERS] = "kill the users of"};
 
     w->looks |= chore == UNIT_ACTION_POLL;
     w->acts |= chore == w->agenda.action;
@@ -397,7 +399,8 @@ static void do_chore(struct world *w, enum unit_action chore, const struct unit_
         w->is_open = false;
     }
     w->is_claimed &= chore != UNIT_ACTION_SEAL && chore != UNIT_ACTION_KILL;
-    for (struct model *m = w->units; chore == UNIT_ACTION_FORGET_CGROUPS && m < w->units + w->count; m++) {
+    for (struct model *m = w->units; chore == UNIT_ACTION_FORGET_CGROUPS && m < w->units + w->count;
+         m++) {
         m->is_listed = false;
     }
 }
@@ -407,7 +410,8 @@ static uint32_t step(struct world *w, const struct unit_event *event)
     static struct unit_actions chores;
     struct unit_event seen = *event;
 
-    seen.package_state = unit_machine_needs_package_state(&w->agenda, event->type) ? &w->sight : NULL;
+    seen.package_state =
+        unit_machine_needs_package_state(&w->agenda, event->type) ? &w->sight : NULL;
     UNIT_GROUP_EACH (&w->agenda.group, s) {
         s->unit.has_processes = s->is_guarded && world_unit(w, s->unit.id)->has_processes;
     }
@@ -424,13 +428,15 @@ static uint32_t step(struct world *w, const struct unit_event *event)
 static bool take_turn(struct world *w)
 {
     static const bool needs_systemd[UNIT_ACTION_TYPES] = {
-        [UNIT_ACTION_LIST_EARLIER] = true, [UNIT_ACTION_RELOAD] = true, [UNIT_ACTION_RESET_FAILED] = true,
-        [UNIT_ACTION_START] = true,        [UNIT_ACTION_LAUNCH] = true, [UNIT_ACTION_STOP] = true};
+        [UNIT_ACTION_LIST_EARLIER] = true, [UNIT_ACTION_RELOAD] = true,
+        [UNIT_ACTION_RESET_FAILED] = true, [UNIT_ACTION_START] = true,
+        [UNIT_ACTION_LAUNCH] = true,       [UNIT_ACTION_STOP] = true};
     const enum unit_action action = w->agenda.action;
     struct unit_event event = {.type = UNIT_EVENT_TIMER, .text = ""};
     struct buf text = BUF_INIT;
 
-    if (unit_machine_is_gate_open(&w->agenda) && !w->is_claimed && action != UNIT_ACTION_OPEN_GATES) {
+    if (unit_machine_is_gate_open(&w->agenda) && !w->is_claimed &&
+        action != UNIT_ACTION_OPEN_GATES) {
         event.type = UNIT_EVENT_SEALED;
     } else if (w->acts && !(w->hangs && needs_systemd[action])) {
         w->acts = false;
@@ -482,7 +488,8 @@ void world_begin(struct world *w, const struct unit_machine_settings *settings, 
     memset(w, 0, offsetof(struct world, agenda.group.slots));
     memset(&w->now, 0, sizeof *w - offsetof(struct world, now));
     w->now = w->told_at = WORLD_EPOCH;
-    w->report = (struct unit_report){.news = UNIT_REPORT_UNFIT, .until = w->now + UNIT_FIRST_REPORT_MS};
+    w->report =
+        (struct unit_report){.news = UNIT_REPORT_UNFIT, .until = w->now + UNIT_FIRST_REPORT_MS};
     w->agenda.group.host = (struct unit_host){.lock = "m", .root = ""};
     unit_machine_init(&w->agenda, settings, has_leftovers);
 }

@@ -4,7 +4,7 @@
 #define RAFTD_TESTS_WORLD_H
 
 #include "base/buf.h"
-#include "supervisor/rules/units/agenda.h"
+#include "supervisor/rules/units/unit_machine.h"
 
 enum { WORLD_EPOCH = 1000000, WORLD_UNITS_MAX = 24, WORLD_WORDS_MAX = 32 };
 

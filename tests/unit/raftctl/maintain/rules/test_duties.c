@@ -64,7 +64,8 @@ watch(enum exec_proof_result (*judge)(struct duties *, const struct duty_facts *
 }
 
 #define JUDGED(looks, verdict) assert_int_equal(watch(duties_evaluate, looks), EXEC_##verdict)
-#define TRIED(looks, verdict) assert_int_equal(watch(duties_evaluate_locally, looks), EXEC_##verdict)
+#define TRIED(looks, verdict)                                                                      \
+    assert_int_equal(watch(duties_evaluate_locally, looks), EXEC_##verdict)
 
 static void hand_over(const char *first, const char *second)
 {

@@ -322,8 +322,8 @@ static void m7_no_boot_ends_a_failure_or_work_by_hand(void **state)
 
 static void m7_a_repeated_command_keeps_the_permit_until_it_succeeds(void **state)
 {
-    struct world w =
-        world_of((struct maintenance){.has_command = true, .is_resumed = true, .survives_boot = true});
+    struct world w = world_of(
+        (struct maintenance){.has_command = true, .is_resumed = true, .survives_boot = true});
 
     (void)state;
     w.f.permit = MAINTENANCE_OWN;

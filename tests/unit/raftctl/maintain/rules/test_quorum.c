@@ -86,9 +86,9 @@ static struct cluster_view view_with(int voters, int member, const char *code)
     for (int id = 1; id <= voters; id++) {
         (void)json_array_append_new(members, json_pack("{s:i,s:s}", "id", id, "role", "voter"));
     }
-    cluster_view_set(&v, json_pack("{s:{s:i},s:{s:i},s:o,s:[{s:s,s:i}]}", "node", "id", 1,
-                                    "leader", "id", 1, "members", members, "problems", "code", code,
-                                    "member", member));
+    cluster_view_set(&v, json_pack("{s:{s:i},s:{s:i},s:o,s:[{s:s,s:i}]}", "node", "id", 1, "leader",
+                                   "id", 1, "members", members, "problems", "code", code, "member",
+                                   member));
     return v;
 }
 

@@ -1,7 +1,8 @@
 /* Runs the traces of `remove-server`, `replace-server` and `demote`. With --write, it writes their
  * right sides anew.
  *
- *   remove|demote [member=3] [newcomer=N [given] [begun]] [force] [stop-services] [replaced] [voters=3]
+ *   remove|demote [member=3] [newcomer=N [given] [begun]] [force] [stop-services] [replaced]
+ * [voters=3]
  *                                       a command begins. Node 1 leads, and the voters have joined
  *                                       in the order of their ids
  *   FACTS [at=MS] -> [NOTICES] ACT      one step. `later` marks an act after a pause
@@ -15,9 +16,9 @@
 
 static const char *const act_names[REMOVAL_ACTS] = {
     NAME(POLL),         NAME(CATCH_UP),        NAME(LIST),
-    NAME(ADD),          NAME(CHECK_LOCKS),          NAME(PROBE),
+    NAME(ADD),          NAME(CHECK_LOCKS),     NAME(PROBE),
     NAME(MOVE),         NAME(UNDRAIN),         NAME(REQUEST_CHANGE),
-    NAME(CLEAR_QUEUES),  NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
+    NAME(CLEAR_QUEUES), NAME(REFUSE_NEWCOMER), NAME(REFUSE_ABSENT),
     NAME(REFUSE_STUCK), NAME(REFUSE_UNMOVED),  NAME(FAIL),
     NAME(FINISH),       NAME(REFUSE_OUTAGE)};
 static const char *const notice_names[REMOVAL_NOTICES] = {
@@ -65,8 +66,8 @@ static struct removal_facts facts_in(const char *line)
                                                                     : REMOVAL_SUCCEEDED,
                                   .has_leases = !has(line, "level-1"),
                                   .awaits_units = has(line, "standby-of-units"),
-                                  .holds_or_awaits_lock = has(line, "holds") || has(line, "units") ||
-                                                has(line, "stuck"),
+                                  .holds_or_awaits_lock = has(line, "holds") ||
+                                                          has(line, "units") || has(line, "stuck"),
                                   .holds_units = has(line, "units"),
                                   .is_stuck = has(line, "stuck"),
                                   .strands_application = has(line, "only-instance"),
@@ -116,7 +117,8 @@ static void run_line(const char *line, const char *text, struct buf *right)
         }
     }
     buf_printf(right, " %s%s", act_names[act], machine.waits ? " later" : "");
-    buf_put_str(right, act == REMOVAL_REQUEST_CHANGE && removal_needs_drain(&machine) ? " if drained" : "");
+    buf_put_str(
+        right, act == REMOVAL_REQUEST_CHANGE && removal_needs_drain(&machine) ? " if drained" : "");
     buf_put_str(right,
                 act == REMOVAL_ADD && !removal_newcomer_votes(&machine, &view) ? " a learner" : "");
 }

@@ -1,0 +1,117 @@
+#include "core/node/instances.h"
+
+#include <stdio.h>
+
+#include "base/crc.h"
+
+struct peer_host peer_host_aged(struct peer_host host, mono_ms ms)
+{
+    const bool is_remembered = host.failures && host.failed_ms_ago + ms < APPLICATION_MEMORY_MS;
+
+    host.failures = is_remembered ? host.failures : 0;
+    host.failed_ms_ago = is_remembered ? (uint32_t)(host.failed_ms_ago + ms) : 0;
+    return host;
+}
+
+uint64_t peer_host_count(struct peer_host host, enum application_rank end)
+{
+    uint64_t count = 0;
+
+    for (uint32_t rank = 0; rank < end; rank++) {
+        count += host.applications[rank];
+    }
+    return count;
+}
+
+const char *application_state_text(enum application_state state)
+{
+    static const char *const names[APPLICATION_STATES] = {
+        [APPLICATION_NONE] = "none",       [APPLICATION_RUNS] = "runs",
+        [APPLICATION_DONE] = "finished",   [APPLICATION_MOVING] = "moving",
+        [APPLICATION_FAILING] = "failing", [APPLICATION_NOWHERE] = "nowhere",
+    };
+
+    return names[state];
+}
+
+enum application_kind application_kind_of(bool is_exec, enum application_rank rank)
+{
+    return !is_exec                      ? KIND_STREAM
+           : rank == APPLICATION_TRUSTED ? KIND_TRUSTED_EXEC
+           : rank == APPLICATION_TIMED   ? KIND_TIMED
+                                         : KIND_EXEC;
+}
+
+enum application_rank application_rank_of(enum application_kind kind)
+{
+    return kind == KIND_TRUSTED_EXEC ? APPLICATION_TRUSTED
+           : kind == KIND_TIMED      ? APPLICATION_TIMED
+                                     : APPLICATION_OTHER;
+}
+
+uint32_t application_unnamed_max(enum application_rank rank)
+{
+    return rank == APPLICATION_TIMED ? 1 : APPLICATION_NUMBERS_MAX;
+}
+
+bool application_key_equal(const struct application_key *a, const struct application_key *b)
+{
+    return a->kind == b->kind && a->number == b->number && strcmp(a->name, b->name) == 0;
+}
+
+uint32_t application_key_hash(const struct application_key *key)
+{
+    return crc32c(1 + key->kind * APPLICATION_NUMBERS_MAX + key->number, key->name,
+                  strlen(key->name));
+}
+
+struct application_label application_label(const struct application_key *key)
+{
+    static const char *const kinds[] = {[KIND_TRUSTED_EXEC] = "exec",
+                                        [KIND_EXEC] = "user exec",
+                                        [KIND_TIMED] = "timed exec",
+                                        [KIND_STREAM] = "sidecar"};
+    struct application_label label;
+
+    if (key->kind == KIND_NAMED) {
+        memcpy(label.text, key->name, sizeof label.text);
+    } else {
+        (void)snprintf(label.text, sizeof label.text, "(%s %u)", kinds[key->kind], key->number + 1);
+    }
+    return label;
+}
+
+bool application_list_includes(const struct application_list *list,
+                               const struct application_key *key)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (strcmp(list->names[i], key->name) == 0) {
+            return true;
+        }
+    }
+    return !list->is_set;
+}
+
+const struct instance_status instance_status_empty = {.since_ms = APPLICATION_NEVER,
+                                                      .gone_ms = APPLICATION_NEVER,
+                                                      .lost_ms = APPLICATION_NEVER,
+                                                      .failed_ms = APPLICATION_NEVER,
+                                                      .check_failing_ms = APPLICATION_NEVER};
+
+static uint32_t aged(uint32_t age_ms, mono_ms ms)
+{
+    return age_ms == APPLICATION_NEVER ? age_ms
+                                       : (uint32_t)min_u64(age_ms + ms, APPLICATION_LONG_AGO);
+}
+
+void instance_status_age(struct instance_status *c, mono_ms ms)
+{
+    c->since_ms = aged(c->since_ms, ms);
+    c->gone_ms = aged(c->gone_ms, ms);
+    c->lost_ms = aged(c->lost_ms, ms);
+    c->failed_ms = aged(c->failed_ms, ms);
+    c->check_failing_ms = aged(c->check_failing_ms, ms);
+    c->suspect_ms -= (uint32_t)min_u64(c->suspect_ms, ms);
+    c->failures = c->suspect_ms ? c->failures : 0;
+    c->crashes = c->suspect_ms || c->lost_ms < APPLICATION_MEMORY_MS ? c->crashes : 0;
+}

@@ -1,0 +1,288 @@
+#include "raftctl/cluster/health_check.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/minmax.h"
+#include "client/answer.h"
+#include "client/call.h"
+#include "client/ctl.h"
+#include "client/error.h"
+#include "client/output.h"
+#include "client/terminal.h"
+#include "client/wait.h"
+#include "core/node/types.h"
+#include "raftctl/cluster/problems.h"
+
+enum {
+    POLL_MS = 50,
+    START_MS = 2000, /* the longest wait for a raftd that has just started; `health` waits longer */
+};
+
+/* ---- The health status ---- */
+
+struct health health_from_status(const json_t *status, struct buf *line)
+{
+    const json_t *reported = json_object_get(status, "health");
+    const char *summary = answer_text(reported, "summary");
+    struct health h = {.status = HEALTH_DEGRADED,
+                       .tolerates = answer_number(reported, "tolerates", 0)};
+
+    for (enum health_status s = HEALTH_HEALTHY; s < HEALTH_STATUS_COUNT; s++) {
+        h.status = answer_is(reported, "status", health_status_name(s)) ? s : h.status;
+    }
+    if (h.status < HEALTH_DEGRADED && problems_count_critical(status)) { /* from raftd 0.9.0 */
+        h.status = HEALTH_DEGRADED;
+        buf_put_str(line, "degraded: a problem is critical; otherwise ");
+    }
+    buf_put_str(line, summary ? summary : health_status_name(h.status));
+    return h;
+}
+
+struct health health_headline_from_status(const json_t *status, struct buf *line)
+{
+    const char *headline = answer_text(json_object_get(status, "health"), "headline");
+    const size_t begin = line->size;
+    const struct health h = health_from_status(status, line);
+
+    if (headline) {
+        line->size = begin;
+        buf_put_str(line, headline);
+    }
+    return h;
+}
+
+enum tone health_tone(const json_t *status, const struct health *h)
+{
+    static const enum tone tones[HEALTH_STATUS_COUNT] = {
+        [HEALTH_HEALTHY] = TONE_GOOD,     [HEALTH_FRAGILE] = TONE_WARNING,
+        [HEALTH_DEGRADED] = TONE_WARNING, [HEALTH_NO_LEADER] = TONE_BAD,
+        [HEALTH_NO_QUORUM] = TONE_BAD,    [HEALTH_NOT_MEMBER] = TONE_WARNING};
+
+    return problems_count_critical(status) ? TONE_BAD : tones[h->status];
+}
+
+void tone_put_text(enum tone tone, const char *text, struct buf *out)
+{
+    static const char *const colours[] = {[TONE_WARNING] = "\x1b[33m", [TONE_BAD] = "\x1b[31m"};
+    const bool is_coloured = colours[tone] && terminal_has_colour();
+
+    buf_put_str(out, is_coloured ? colours[tone] : "");
+    terminal_put_safe(out, text);
+    buf_put_str(out, is_coloured ? "\x1b[0m" : "");
+}
+
+/* ---- Right after a start ---- */
+
+bool status_is_starting_up(const json_t *status)
+{
+    return answer_is_true(json_object_get(status, "health"), "starting");
+}
+
+/* Returns true if the result may be incomplete because raftd has just started: it has no leader, no
+ * members, or a member that is not known to answer. An answer to `status` has its own flag for
+ * this. */
+static bool may_be_starting_up(int code, struct buf *answer)
+{
+    json_t *json = code ? NULL : answer_parse(answer);
+    const json_t *members = json_object_get(json, "members");
+    bool lacks = members && json_array_size(members) == 0;
+
+    ANSWER_FOREACH (m, members) {
+        lacks =
+            lacks || (answer_is_true(m, "connected") ? json_is_false(json_object_get(m, "answers"))
+                                                     : json_object_get(m, "connected") != NULL);
+    }
+    lacks = json_object_get(json, "health") ? status_is_starting_up(json) : lacks;
+    json_decref(json);
+    return lacks || code == -RD_ENO_LEADER;
+}
+
+/* Returns true if the node has run for longer than PEER_SLOW_CALL_MS without getting a role from a
+ * leader. Only `health` keeps waiting for such a node. */
+static bool is_unreached_by_leader(const json_t *status)
+{
+    return !answer_text(status, "role") && !answer_is(status, "state", "forming") &&
+           answer_number(json_object_get(status, "process"), "uptime_ms", 0) > PEER_SLOW_CALL_MS;
+}
+
+/* This polls `overview`, because an answer to `status` is a leadership claim, and would delay a
+ * handover. */
+bool await_raftd_startup(struct ctl *ctl, uint32_t timeout_ms)
+{
+    const struct admin_request req = {.command = "overview", .timeout_ms = timeout_ms};
+    const mono_ms until = ctl_deadline(min_u32(timeout_ms, START_MS));
+    struct ctl_error ignored;
+
+    for (;;) {
+        json_t *overview = command_query(ctl, "top", req, &ignored);
+        const json_t *status = json_object_get(overview, "status");
+        const bool is_answered = status != NULL;
+        const bool is_early = status_is_starting_up(status) && !is_unreached_by_leader(status);
+
+        json_decref(overview);
+        if (!is_early || !wait_before_retry(until, POLL_MS)) {
+            return is_answered;
+        }
+    }
+}
+
+int ask_after_startup(struct ctl *ctl, const struct invocation *inv, struct buf *answer,
+                      struct ctl_error *e)
+{
+    const int code = command_ask_plain(ctl, inv, answer, e);
+
+    if (inv->set[OPT_LOCK] || !may_be_starting_up(code, answer) ||
+        !await_raftd_startup(ctl, command_timeout(ctl, inv))) {
+        return code;
+    }
+    answer->size = 0;
+    return command_ask_plain(ctl, inv, answer, e);
+}
+
+/* ---- health ---- */
+
+const char health_details[] =
+    "Healthy means that there is a leader, all members answer it and reach each other, their disks "
+    "work, no problem is critical, and the cluster tolerates the failure of any one voter. The "
+    "outage of an application or of a lock of [cluster] locks counts even before it is critical. "
+    "The line also names the worst other warning, which changes neither the word nor the exit "
+    "status. A cluster of one or two voters tolerates no failure, so it is never healthy: use "
+    "--tolerates 0 for it. Each member reports the verdict of the leader, or its own if there is "
+    "no "
+    "leader or it cannot apply the leader's changes.\n\n"
+    "A bad verdict comes at once, unless raftd has just started or joined. A good verdict waits "
+    "while a service is starting within its allowance, and for about 2s if a link has just gone "
+    "down. --timeout limits these waits. With --tolerates, services change neither the wait nor "
+    "the "
+    "exit status, so use that option in a script that restarts one member after another.\n\n"
+    "The exit status is 0 if the cluster is healthy. It is 1 if not, or if raftd cannot be reached "
+    "or does not answer within --timeout; the line says why. On a terminal the line is wrapped, "
+    "and has colour unless NO_COLOR is set. With --json, the answer has all problems.\n\n"
+    "With --plugin, the first line has the worst problem and performance data, and a line for each "
+    "problem follows. The exit status is 0 without a problem. It is 1 for a warning, or if the "
+    "cluster tolerates fewer failures than --tolerates. It is 2 for a critical problem, without a "
+    "quorum, or if raftd does not answer. It is 3 if the command line is wrong, or if this user "
+    "may not connect. The default of --timeout is then 5s, and the command waits only for a raftd "
+    "that has just started.";
+
+/* Prints `out` as a line that is wrapped to the terminal's width, and frees it. */
+static int write_wrapped(const struct ctl *ctl, struct buf *out, struct ctl_error *e)
+{
+    buf_put_u8(out, '\n');
+    terminal_wrap(out, 0, 2, ctl->json ? 0 : terminal_columns());
+    return ctl_print(out, e);
+}
+
+/* Returns true if `health` should exit with 0. With --tolerates N, a degraded cluster passes if it
+ * tolerates N failures, unless raftd has detected a second cluster. */
+static bool is_good(const struct invocation *inv, const json_t *status, const struct health *h)
+{
+    if (!inv->set[OPT_TOLERATES] || answer_is_true(status, "two_clusters")) {
+        return h->status == HEALTH_HEALTHY;
+    }
+    return h->status <= HEALTH_DEGRADED && h->tolerates >= inv->number[OPT_TOLERATES];
+}
+
+static void put_health_json(const json_t *status, struct buf *out)
+{
+    json_t *reported = json_copy(json_object_get(status, "health"));
+
+    (void)json_object_set(reported, "problems", json_object_get(status, "problems"));
+    (void)json_object_set(reported, "problems_left_out",
+                          json_object_get(status, "problems_left_out"));
+    ctl_put_new_json(reported, out);
+}
+
+static int print_health(const struct ctl *ctl, const struct invocation *inv, const json_t *status,
+                        struct ctl_error *e)
+{
+    struct buf line = BUF_INIT;
+    struct buf out = BUF_INIT;
+    struct health h = health_from_status(status, &line);
+
+    if (ctl->json) {
+        put_health_json(status, &out);
+    } else {
+        tone_put_text(health_tone(status, &h), buf_str(&line), &out);
+    }
+    int code = write_wrapped(ctl, &out, e);
+    buf_done(&line);
+    return code ? code : !is_good(inv, status, &h);
+}
+
+/* Prints the error `why` as the result of `health`, because scripts and containers read only that
+ * line. Returns the exit status 1, or a negative code. */
+static int print_unanswered(const struct ctl *ctl, const struct ctl_error *why, struct ctl_error *e)
+{
+    const char *name = ctl_code_name(why->code);
+    struct buf out = BUF_INIT;
+
+    if (ctl->json) {
+        ctl_put_new_json(json_pack("{s:s, s:s, s:i, s:n, s:n}", "status", name, "summary",
+                                   why->message, "tolerates", 0, "told_by", "age_ms"),
+                         &out);
+    } else {
+        tone_put_text(TONE_BAD, name, &out);
+        terminal_printf(&out, ": %s", why->message);
+    }
+    int code = write_wrapped(ctl, &out, e);
+    return code ? code : 1;
+}
+
+/* Returns the reason why a good health status is not final yet, or NULL if it is final. A link that
+ * has just gone down is no alarm yet, but a script may be about to stop a voter. */
+static const char *reason_to_wait(const struct invocation *inv, const json_t *status)
+{
+    const json_t *health = json_object_get(status, "health");
+
+    if (answer_is_true(health, "unsettled") && options_number(inv, OPT_TOLERATES, 1) > 0) {
+        return "a link between two followers has just gone down, and the cluster tolerates fewer "
+               "failures without it";
+    }
+    return answer_is_true(health, "service_starting") && !inv->set[OPT_TOLERATES]
+               ? "a service is still starting: raftctl status and raftctl locks show which one"
+               : NULL;
+}
+
+static bool has_good_health(const struct invocation *inv, const json_t *status)
+{
+    struct buf line = BUF_INIT;
+    const struct health h = health_from_status(status, &line);
+
+    buf_done(&line);
+    return is_good(inv, status, &h);
+}
+
+/* Runs the command `health`. A bad result is printed at once, unless raftd has just started; a good
+ * one waits until it is final. */
+int health_run(struct ctl *ctl, const struct invocation *inv, struct ctl_error *e)
+{
+    const mono_ms until = ctl_deadline(command_timeout(ctl, inv));
+    struct ctl_error why = {0};
+
+    for (;; (void)wait_before_retry(until, POLL_MS)) {
+        struct admin_request req = {.timeout_ms = command_timeout(ctl, inv)};
+        struct buf answer = BUF_INIT;
+
+        if (command_ask(ctl, command_find(ctl->commands, "status"), &req, &answer, &why)) {
+            return print_unanswered(ctl, &why, e);
+        }
+        json_t *json = answer_parse(&answer);
+        const bool has_time = mono_now_ms() < until, is_passing = has_good_health(inv, json);
+        const char *question = is_passing ? reason_to_wait(inv, json) : NULL;
+        const bool waits = question || (!is_passing && has_time && status_is_starting_up(json));
+        const int code = waits  ? 0
+                         : json ? print_health(ctl, inv, json, e)
+                                : command_fail_unreadable(ctl, e);
+        json_decref(json);
+        buf_done(&answer);
+        if (!waits) {
+            return code;
+        }
+        if (question && !has_time) {
+            (void)ctl_fail(&why, -RD_ETIMEOUT, "%s. Try again in a few seconds", question);
+            return print_unanswered(ctl, &why, e);
+        }
+    }
+}
