@@ -1,5 +1,5 @@
 # Everything but main(), so that the tests can link it.
-raftd_needs = [admin, api, config, dns, health, monitor, net, node, openapi_documents, owners, store, survey, wire, libevent]
+raftd_needs = [admin, api, config, dns, health, monitor, net, node, openapi_documents, owners, store, scan, wire, libevent]
 raftd_parts_lib = static_library('raftd_parts',
   'server/addresses.c', 'server/background_job.c', 'server/files.c', 'server/lease_cgroups.c', 'server/disk_health.c', 'server/holders.c', 'server/limits.c', 'server/snapshots.c',
   'server/memory.c', 'server/memory_limit.c', 'server/peer_port.c', 'server/shared_read.c', 'server/stall.c',

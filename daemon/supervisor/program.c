@@ -15,7 +15,7 @@
 enum {
     CGROUP_POLL_MS_MIN = 10,
     CGROUP_POLL_MS_MAX = 2000
-};                             /* between two checks of the control groups */
+}; /* between two checks of the control groups */
 enum { DAEMONIZE_MS = 10000 }; /* a program that starts a daemon exits within this time */
 
 /* ---- The start ---- */

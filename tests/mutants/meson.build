@@ -3,7 +3,7 @@ weave = find_program('weave.py')
 woven = {}
 foreach room, sources : {'raft': raft_sources, 'node': node_sources, 'state': state_sources, 'store': store_sources,
     'call': call_sources, 'etcd': etcd_sources, 'native': native_sources, 'rules': rules_sources,
-    'planned': planned_sources, 'survey': survey_sources + files('../../daemon/core/health/service.c'),
+    'planned': planned_sources, 'scan': scan_sources + files('../../daemon/core/health/service.c'),
     'certificate': files('../../daemon/core/health/certificate.c')}
   made = []
   foreach source : sources
@@ -21,9 +21,9 @@ mutated = static_library('mutated', woven['raft'], woven['node'], woven['state']
   dependencies: [base, libbsd_headers], include_directories: inc, build_by_default: false)
 mutated_calls = static_library('mutated_calls', woven['call'], woven['etcd'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
-mutated_survey = static_library('mutated_survey', woven['survey'],
+mutated_scan = static_library('mutated_scan', woven['scan'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)
-executable('sim-mutants', woven['planned'], link_whole: [mutated, mutated_calls, mutated_survey],
+executable('sim-mutants', woven['planned'], link_whole: [mutated, mutated_calls, mutated_scan],
   objects: [sim.extract_objects(sim_sources), native_lib.extract_all_objects(recursive: false)],
   dependencies: [base, proto, wire, health, client], build_by_default: false)
 executable('raftd-mutants', '../../daemon/raftd/main.c', link_whole: [mutated, mutated_calls], dependencies: raftd_parts,
@@ -53,9 +53,9 @@ foreach name : ['call/calls', 'call/standby', 'call/ties', 'etcd/leases', 'etcd/
     link_whole: [mutated, mutated_calls], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
     include_directories: inc, c_args: unit_args, build_by_default: false)
 endforeach
-unit_mutants += executable('core-survey-outages-mutants', '../unit/core/survey/test_outages.c',
+unit_mutants += executable('core-scan-outages-mutants', '../unit/core/scan/test_outages.c',
   objects: [node_fixture.extract_all_objects(recursive: false), native_lib.extract_all_objects(recursive: false)],
-  link_whole: [mutated, mutated_calls, mutated_survey], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
+  link_whole: [mutated, mutated_calls, mutated_scan], dependencies: [base, libbsd_headers, health, wire, proto, cmocka],
   include_directories: inc, c_args: unit_args, build_by_default: false)
 mutated_native = static_library('mutated_native', woven['native'],
   dependencies: [base, libbsd_headers, proto], include_directories: inc, build_by_default: false)

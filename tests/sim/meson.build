@@ -14,7 +14,7 @@ sim_sources = files(
   '../../daemon/raftd/server/stall.c')
 sim_inc = [inc, include_directories('../lib')]
 sim = executable('sim', sim_sources,
-  dependencies: [base, rules, raft, state, node, wire, call, native, etcd, health, survey, planned, client],
+  dependencies: [base, rules, raft, state, node, wire, call, native, etcd, health, scan, planned, client],
   include_directories: sim_inc, c_args: warnings + ['-DSIM_WIRE'], build_by_default: builds_tests)
 tests += {'sim': {'program': sim, 'args': ['--seeds', '1..200'], 'suite': 'sim', 'timeout': 300}}
 

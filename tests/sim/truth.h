@@ -8,7 +8,7 @@
 #define RAFTD_TESTS_SIM_TRUTH_H
 
 #include "copies.h"
-#include "core/survey/problem_scan.h"
+#include "core/scan/problem_scan.h"
 #include "supervisor/rules/check_plan.h"
 
 enum { TRUTH_SERVICES = 2, TRUTH_HOSTS_MAX = 5 };

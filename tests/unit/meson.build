@@ -11,7 +11,7 @@ expected_json = declare_dependency(include_directories: include_directories('../
   link_with: static_library('expected_json', '../lib/expected_json.c', dependencies: [base, cmocka],
     c_args: unit_args + ['-DUNIT_TESTS_DIR="@0@"'.format(meson.current_source_dir())], build_by_default: builds_tests))
 foreach room : ['base', 'config', 'core/health', 'core/raft', 'core/state', 'core/node', 'core/wire', 'core/call',
-    'core/native', 'core/survey', 'core/etcd', 'store', 'net', 'ports/admin', 'ports/monitor', 'ports/dns', 'ports/http', 'ports/api',
+    'core/native', 'core/scan', 'core/etcd', 'store', 'net', 'ports/admin', 'ports/monitor', 'ports/dns', 'ports/http', 'ports/api',
     'raftd', 'raftctl/maintain/rules', 'raftctl', 'client', 'supervisor/rules', 'supervisor']
   subdir(room)
 endforeach

@@ -1,7 +1,7 @@
 /* service.h - the record of one service, and the transition table that advances it.
  *
  * A service is an application that follows the leader, or a lock that supervises a program. The
- * record is the same for both kinds. An adapter in core/survey feeds it with the runs that have
+ * record is the same for both kinds. An adapter in core/scan feeds it with the runs that have
  * ended and with an observation of the present, and all views read it.
  *
  * Pure. Threads: any. Ownership: plain data. */

@@ -13,7 +13,7 @@
 #include "core/health/past_problems.h"
 #include "core/node/locks/lock_news.h"
 #include "core/node/node.h"
-#include "core/survey/problem_scan.h"
+#include "core/scan/problem_scan.h"
 #include "net/log_limit.h"
 #include "net/net.h"
 #include "ports/admin/admin.h"

@@ -8,8 +8,8 @@
 #include "core/native/once.h"
 #include "core/native/report.h"
 #include "core/node/locks/lock_analysis.h"
+#include "core/scan/lock_scan.h"
 #include "core/state/internal_keys.h"
-#include "core/survey/lock_scan.h"
 #include "raftd/show/lock_changes.h"
 #include "raftd/show/service_json.h"
 

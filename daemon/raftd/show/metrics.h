@@ -6,7 +6,7 @@
 #define RAFTD_RAFTD_SHOW_METRICS_H
 
 #include "core/native/once.h"
-#include "core/survey/lock_scan.h"
+#include "core/scan/lock_scan.h"
 #include "raftd/server/server.h"
 #include "raftd/show/report.h"
 

@@ -186,7 +186,7 @@ def test_the_preferred_host_returns_with_an_instance_that_never_passes_its_check
 
 
 def test_a_deploy_leaves_a_crashing_version_on_the_only_standby(service):
-    """tests/unit/core/survey/test_outages.c lets an hour pass."""
+    """tests/unit/core/scan/test_outages.c lets an hour pass."""
     first, standby, _ = nodes = service.form()
     service.start_on([first])
     broken = service.start(standby, script="exit 3")

@@ -11,8 +11,8 @@
 #include "base/mem.h"
 #include "base/minmax.h"
 #include "core/node/internal.h"
+#include "core/scan/lock_scan.h"
 #include "core/state/txn.h"
-#include "core/survey/lock_scan.h"
 #include "raftd/show/lock_list.h"
 
 static const struct leader_history no_leaders;

@@ -1,8 +1,8 @@
 /* The rule for whether a standby can take over, and that the views agree with a planned move. */
 #include "core/node/locks/lock_queue.h"
+#include "core/scan/lock_scan.h"
 #include "core/state/internal_keys.h"
 #include "core/state/pauses.h"
-#include "core/survey/lock_scan.h"
 #include "desk.h"
 
 enum { HOUR_MS = 3600 * 1000, HOLDER = 1, STANDBY = 2, MEMBER = 3, NOTICED_MS = 5000 };

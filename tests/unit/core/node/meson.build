@@ -10,4 +10,4 @@ placement_traces = declare_dependency(sources: '../../supervisor/rules/trace_fil
 tests += {'core/node/placement': {'program': executable('test_node_placement', 'test_placement.c',
   link_with: node_fixture, dependencies: [node, placement_traces, cmocka], kwargs: unit_build)}}
 tests += {'core/node/quorum_problems': {'program': executable('test_node_quorum_problems', 'test_quorum_problems.c',
-  link_with: node_fixture, dependencies: [survey, node, cmocka], kwargs: unit_build)}}
+  link_with: node_fixture, dependencies: [scan, node, cmocka], kwargs: unit_build)}}

@@ -1,9 +1,9 @@
-/* The problems of core/survey/quorum.c, as each member lists them. */
+/* The problems of core/scan/quorum.c, as each member lists them. */
 #include "asking.h"
 
 #include <stdio.h>
 
-#include "core/survey/problem_scan.h"
+#include "core/scan/problem_scan.h"
 
 /* Returns the subjects of that code at this member, or else their advice. */
 static const char *listed(struct rig *g, raft_id at, enum problem_code code, bool wants_advice)

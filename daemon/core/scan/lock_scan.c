@@ -1,4 +1,4 @@
-#include "core/survey/lock_scan.h"
+#include "core/scan/lock_scan.h"
 
 #include <string.h>
 

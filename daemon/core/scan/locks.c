@@ -5,8 +5,8 @@
 #include "base/minmax.h"
 #include "core/native/lock.h"
 #include "core/node/locks/lock_analysis.h"
+#include "core/scan/scan_context.h"
 #include "core/state/internal_keys.h"
-#include "core/survey/scan_context.h"
 
 struct lock { /* all that the adapter needs to know of one lock */
     const struct lock_facts *facts;

@@ -2,7 +2,7 @@
  * in some tests, and never has a holder. */
 #include "../node/asking.h"
 #include "../node/leasing.h"
-#include "core/survey/problem_scan.h"
+#include "core/scan/problem_scan.h"
 
 enum { NODES = 3, MINUTE_MS = 60000 };
 

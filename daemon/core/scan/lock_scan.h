@@ -2,8 +2,8 @@
  * candidates' status records (core/state/status_record.h).
  *
  * Threads: that of the state. Ownership: results borrow from the node until its state changes. */
-#ifndef RAFTD_CORE_SURVEY_LOCK_SCAN_H
-#define RAFTD_CORE_SURVEY_LOCK_SCAN_H
+#ifndef RAFTD_CORE_SCAN_LOCK_SCAN_H
+#define RAFTD_CORE_SCAN_LOCK_SCAN_H
 
 #include "core/node/locks/lock_history.h"
 #include "core/node/node.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/crc.h"
-#include "core/survey/scan_context.h"
+#include "core/scan/scan_context.h"
 
 enum {
     /* The permit does not expire, and a host may never return from its reboot. So the usual

@@ -7,7 +7,7 @@
 
 #include "core/health/sites.h"
 #include "core/raft/membership.h"
-#include "core/survey/scan_context.h"
+#include "core/scan/scan_context.h"
 
 #define MEMBER_EACH(m, l)                                                                          \
     for (const struct node_member_health *(m) = (l)->members->members;                             \

@@ -3,7 +3,7 @@
 
 #include "core/health/certificate.h"
 #include "core/raft/membership.h"
-#include "core/survey/scan_context.h"
+#include "core/scan/scan_context.h"
 
 /* Returns true if this node is handing over, or waits for the claims of the previous leader to end.
  * The node's `reason` then says so. */

@@ -1,9 +1,9 @@
 /* scan_context.h - the context of one problem scan, for the files of this directory only. Each of
  * them adds one family of problems. */
-#ifndef RAFTD_CORE_SURVEY_SCAN_CONTEXT_H
-#define RAFTD_CORE_SURVEY_SCAN_CONTEXT_H
+#ifndef RAFTD_CORE_SCAN_SCAN_CONTEXT_H
+#define RAFTD_CORE_SCAN_SCAN_CONTEXT_H
 
-#include "core/survey/problem_scan.h"
+#include "core/scan/problem_scan.h"
 
 struct scan_context {
     struct problem_scan *scan;

@@ -1,6 +1,6 @@
 /* The adapter for the applications that follow the leader. It feeds their service records from the
  * application table, and writes the texts of their problems. */
-#include "core/survey/scan_context.h"
+#include "core/scan/scan_context.h"
 
 #define INSTANCE_STATUS_EACH(c, a, t)                                                              \
     for (const struct instance_status *(c) = (a)->on; (c) < (a)->on + (t)->members_count; (c)++)

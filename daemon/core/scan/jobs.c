@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "core/native/once.h"
-#include "core/survey/scan_context.h"
+#include "core/scan/scan_context.h"
 
 /* Returns the time since the wall-clock time `at_ms`. A job's record survives a reboot, so its
  * times are on the wall clock. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/minmax.h"
-#include "core/survey/scan_context.h"
+#include "core/scan/scan_context.h"
 
 enum { STANDBY_MEMORY_MS = 24 * 3600 * 1000 };
 

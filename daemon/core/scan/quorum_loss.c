@@ -3,7 +3,7 @@
  * When the quorum returns, the voters have to elect a leader, and the services have to start again.
  * Meanwhile `no_quorum` stays listed, and problem_add() lists those services as its consequences.
  * The members that were down learn of the loss through its start time, which the leader sends. */
-#include "core/survey/scan_context.h"
+#include "core/scan/scan_context.h"
 
 /* A service that is still down so long after the election is a critical problem of its own. The
  * time covers the expiry of a lock with the default TTL, and the start of its next holder. */

@@ -3,14 +3,14 @@
  *
  * Pure. Threads: that of the node. Ownership: the input is borrowed for the call. All zeros is a
  * new `struct problem_scan`, which is kept for as long as the node. */
-#ifndef RAFTD_CORE_SURVEY_PROBLEM_SCAN_H
-#define RAFTD_CORE_SURVEY_PROBLEM_SCAN_H
+#ifndef RAFTD_CORE_SCAN_PROBLEM_SCAN_H
+#define RAFTD_CORE_SCAN_PROBLEM_SCAN_H
 
 #include "core/health/differences.h"
 #include "core/health/health.h"
 #include "core/health/past_problems.h"
 #include "core/node/node.h"
-#include "core/survey/lock_scan.h"
+#include "core/scan/lock_scan.h"
 
 enum { SCAN_INTERVAL_MS = 500 }; /* the caller scans at least this often */
 

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "core/survey/scan_context.h"
+#include "core/scan/scan_context.h"
 
 /* Each function adds one family of problems. Among equally bad problems, the list keeps this
  * order. */

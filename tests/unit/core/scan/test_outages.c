@@ -2,7 +2,7 @@
 #include "../node/leasing.h"
 #include "core/node/locks/lock_end.h"
 #include "core/node/locks/lock_queue.h"
-#include "core/survey/problem_scan.h"
+#include "core/scan/problem_scan.h"
 
 enum { NODES = 3, TTL_S = 10, START_MS = 60000, STEP_MS = 100 };
 
