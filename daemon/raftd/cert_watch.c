@@ -156,7 +156,7 @@ static void report_expiry(struct server *s)
     put_expiry("a CA in its tls.ca", f.first_ca.until, f.now, &ca);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_EXPIRES, v.expires ? buf_str(&own) : NULL);
     node_set_finding(s->node, PROBLEM_CERTIFICATE_LAST_DAY, v.is_last_day ? buf_str(&own) : NULL);
-    node_set_finding(s->node, PROBLEM_AUTHORITY_EXPIRES, v.ca_expires ? buf_str(&ca) : NULL);
+    node_set_finding(s->node, PROBLEM_CA_EXPIRES, v.ca_expires ? buf_str(&ca) : NULL);
     buf_done(&own);
     buf_done(&ca);
 }

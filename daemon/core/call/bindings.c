@@ -25,12 +25,12 @@ static void binding_free(struct lease_binding *binding)
 }
 
 /* cppcheck-suppress unknownMacro */
-TREE_FUNCTIONS(tie_tree, lease_binding, link, by_lease)
-TREE_CLEAR(tie_tree, lease_binding, link, binding_free)
+TREE_FUNCTIONS(binding_tree, lease_binding, link, by_lease)
+TREE_CLEAR(binding_tree, lease_binding, link, binding_free)
 
 void bindings_done(struct lease_bindings *t)
 {
-    tie_tree_clear(&t->tree);
+    binding_tree_clear(&t->tree);
 }
 
 /* Returns true if the grant that a binding refers to has not ended. That includes a grant that this
@@ -46,7 +46,7 @@ static struct lease_binding *find(struct lease_bindings *t, uint64_t lease)
 {
     struct lease_binding wanted = {.lease = lease};
 
-    return RB_FIND(tie_tree, &t->tree, &wanted);
+    return RB_FIND(binding_tree, &t->tree, &wanted);
 }
 
 struct lease_binding *bindings_find(struct lease_bindings *t, const struct state *state,
@@ -59,17 +59,17 @@ struct lease_binding *bindings_find(struct lease_bindings *t, const struct state
 
 static void drop(struct lease_bindings *t, struct lease_binding *binding)
 {
-    RB_REMOVE(tie_tree, &t->tree, binding);
+    RB_REMOVE(binding_tree, &t->tree, binding);
     binding_free(binding);
 }
 
 void bindings_sweep(struct lease_bindings *t, const struct state *state, uint32_t count)
 {
     struct lease_binding from = {.lease = t->swept + 1};
-    struct lease_binding *binding = RB_NFIND(tie_tree, &t->tree, &from);
+    struct lease_binding *binding = RB_NFIND(binding_tree, &t->tree, &from);
 
     for (struct lease_binding *next; binding && count > 0; binding = next, count--) {
-        next = RB_NEXT(tie_tree, &t->tree, binding);
+        next = RB_NEXT(binding_tree, &t->tree, binding);
         t->swept = binding->lease;
         if (!is_current(binding, state)) {
             drop(t, binding);
@@ -97,7 +97,7 @@ void bindings_grant(struct lease_bindings *t, const struct state *state, uint64_
         bindings_sweep(t, state, SWEPT_PER_BINDING);
         binding = mem_alloc(sizeof *binding);
         *binding = (struct lease_binding){.lease = lease, .granted = index, .owner = owner};
-        RB_INSERT(tie_tree, &t->tree, binding);
+        RB_INSERT(binding_tree, &t->tree, binding);
         LIST_INSERT_HEAD(&owner->bindings, binding, sibling);
         owner->bindings_count++;
     }

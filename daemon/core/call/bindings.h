@@ -27,10 +27,10 @@ struct lease_owner { /* starts as all zeros, and must live while it has bindings
     uint32_t calls;
 };
 
-RB_HEAD(tie_tree, lease_binding);
+RB_HEAD(binding_tree, lease_binding);
 
 struct lease_bindings { /* all zeros is an empty set */
-    struct tie_tree tree;
+    struct binding_tree tree;
     uint64_t swept;    /* the lease that was examined last */
     uint32_t revoking; /* number of open calls of revocations.h */
 };

@@ -162,7 +162,7 @@
     X(CERTIFICATE_NOT_LOADED, "certificate_not_loaded", MEMBER, WARNING, 10, 0, \
       "The files of [tls] on a member are not the ones that raftd has loaded.", \
       "Run raftctl reload on NAME. If it refuses the files, correct what it names before raftd restarts.") \
-    X(AUTHORITY_EXPIRES, "authority_expires", MEMBER, WARNING, 0, 0, \
+    X(CA_EXPIRES, "authority_expires", MEMBER, WARNING, 0, 0, \
       "A CA that a member trusts has less than 30 days and less than a quarter of its lifetime left.", \
       "Run raftctl new-authority on one member. Then give raftctl join on each member the output of raftctl invite with --trust, then with --renew, then with --trust-only: see \"Changing the authority\" in tls.md. If that CA is no longer used, remove it from tls.ca on NAME, and reload.")
 /* clang-format on */

@@ -9,11 +9,11 @@ struct queue_entry {
     const struct kv_item *item;
 };
 
-RB_HEAD(place_tree, queue_entry);
+RB_HEAD(entry_tree, queue_entry);
 
 struct indexed_queue {
     RB_ENTRY(indexed_queue) link;
-    struct place_tree places; /* never empty */
+    struct entry_tree places; /* never empty */
     uint64_t length;
     const uint8_t *name; /* points into the key of one of its candidates */
     size_t name_size;
@@ -34,21 +34,21 @@ static int by_name(const struct indexed_queue *a, const struct indexed_queue *b)
 }
 
 /* cppcheck-suppress unknownMacro */
-TREE_FUNCTIONS(place_tree, queue_entry, link, by_creation)
-TREE_FUNCTIONS(line_tree, indexed_queue, link, by_name)
-TREE_CLEAR(place_tree, queue_entry, link, mem_free)
+TREE_FUNCTIONS(entry_tree, queue_entry, link, by_creation)
+TREE_FUNCTIONS(queue_tree, indexed_queue, link, by_name)
+TREE_CLEAR(entry_tree, queue_entry, link, mem_free)
 
 static void queue_free(struct indexed_queue *queue)
 {
-    place_tree_clear(&queue->places);
+    entry_tree_clear(&queue->places);
     mem_free(queue);
 }
 
-TREE_CLEAR(line_tree, indexed_queue, link, queue_free)
+TREE_CLEAR(queue_tree, indexed_queue, link, queue_free)
 
 void queue_index_done(struct queue_index *set)
 {
-    line_tree_clear(&set->tree);
+    queue_tree_clear(&set->tree);
     set->count = 0;
 }
 
@@ -81,10 +81,10 @@ static struct indexed_queue queue_named_by(const struct kv_item *candidate)
 static struct indexed_queue *queue_of(const struct queue_index *set,
                                       const struct kv_item *candidate)
 {
-    struct line_tree tree = set->tree; /* the search changes nothing, but takes no const */
+    struct queue_tree tree = set->tree; /* the search changes nothing, but takes no const */
     struct indexed_queue wanted = queue_named_by(candidate);
 
-    return RB_FIND(line_tree, &tree, &wanted);
+    return RB_FIND(queue_tree, &tree, &wanted);
 }
 
 /* Returns the queue's entry for a candidate, which has to be in that queue. */
@@ -92,7 +92,7 @@ static struct queue_entry *entry_of(struct indexed_queue *queue, const struct kv
 {
     rd_assert(queue != NULL);
     struct queue_entry wanted = {.item = candidate};
-    struct queue_entry *place = RB_FIND(place_tree, &queue->places, &wanted);
+    struct queue_entry *place = RB_FIND(entry_tree, &queue->places, &wanted);
 
     rd_assert(place != NULL);
     return place;
@@ -109,10 +109,10 @@ void queue_index_add(struct queue_index *set, const struct kv_item *item)
     if (!queue) {
         queue = mem_alloc(sizeof *queue);
         *queue = queue_named_by(item);
-        RB_INSERT(line_tree, &set->tree, queue);
+        RB_INSERT(queue_tree, &set->tree, queue);
         set->count++;
     }
-    RB_INSERT(place_tree, &queue->places, mem_dup(&place, sizeof place));
+    RB_INSERT(entry_tree, &queue->places, mem_dup(&place, sizeof place));
     queue->length++;
 }
 
@@ -123,11 +123,11 @@ void queue_index_remove(struct queue_index *set, const struct kv_item *item)
     }
     struct indexed_queue *queue = queue_of(set, item);
 
-    mem_free(RB_REMOVE(place_tree, &queue->places, entry_of(queue, item)));
+    mem_free(RB_REMOVE(entry_tree, &queue->places, entry_of(queue, item)));
     if (--queue->length > 0) {
         queue->name = RB_ROOT(&queue->places)->item->key;
     } else {
-        mem_free(RB_REMOVE(line_tree, &set->tree, queue));
+        mem_free(RB_REMOVE(queue_tree, &set->tree, queue));
         set->count--;
     }
 }
@@ -135,10 +135,10 @@ void queue_index_remove(struct queue_index *set, const struct kv_item *item)
 struct queue_index_head queue_index_from(const struct queue_index *set, const void *name,
                                          size_t name_size)
 {
-    struct line_tree tree = set->tree;
+    struct queue_tree tree = set->tree;
     struct indexed_queue wanted = {.name = name, .name_size = name_size};
-    struct indexed_queue *queue = RB_NFIND(line_tree, &tree, &wanted);
-    const struct queue_entry *first = queue ? RB_MIN(place_tree, &queue->places) : NULL;
+    struct indexed_queue *queue = RB_NFIND(queue_tree, &tree, &wanted);
+    const struct queue_entry *first = queue ? RB_MIN(entry_tree, &queue->places) : NULL;
     struct queue_index_head head = {0};
 
     if (first) {
@@ -154,7 +154,7 @@ const struct kv_item *queue_index_neighbour(const struct queue_index *set,
     rd_assert(item != NULL);
     struct queue_entry *own = entry_of(queue_of(set, item), item);
     const struct queue_entry *next =
-        is_ahead ? RB_PREV(place_tree, , own) : RB_NEXT(place_tree, , own);
+        is_ahead ? RB_PREV(entry_tree, , own) : RB_NEXT(entry_tree, , own);
 
     return next ? next->item : NULL;
 }

@@ -11,10 +11,10 @@
 
 struct kv_item;
 
-RB_HEAD(line_tree, indexed_queue);
+RB_HEAD(queue_tree, indexed_queue);
 
 struct queue_index { /* all zeros: empty */
-    struct line_tree tree;
+    struct queue_tree tree;
     uint64_t count;
 };
 

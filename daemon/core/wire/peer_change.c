@@ -47,7 +47,7 @@ void peer_change_encode(const struct peer_change *c, struct buf *out)
     struct peer_change copy = *c;
 
     COPY_FIELDS(CHANGE_FIELDS, &m, c);
-    m.patience_ms = c->timeout_ms;
+    m.timeout_ms = c->timeout_ms;
     m.kind = (Raftd__Peer__ChangeKind)c->kind;
     m.address = field_repaired_text(copy.address, sizeof copy.address);
     m.name = field_repaired_text(copy.name, sizeof copy.name);
@@ -63,7 +63,7 @@ int peer_change_decode(const Raftd__Peer__Change *m, const struct frame *frame,
     }
     struct peer_change *c = mem_zalloc(sizeof *c);
     COPY_FIELDS(CHANGE_FIELDS, c, m);
-    c->timeout_ms = m->patience_ms;
+    c->timeout_ms = m->timeout_ms;
     c->kind = (enum peer_change_kind)m->kind;
     field_copy_text(&m->address, c->address);
     field_copy_text(&m->name, c->name);

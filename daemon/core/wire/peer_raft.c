@@ -156,7 +156,7 @@ void peer_raft_encode(const struct raft_msg *msg, struct buf *out)
     m.type = (Raftd__Peer__RaftType)msg->type;
     m.cluster = field_uuid(&msg->cluster);
     COPY_FIELDS(RAFT_FIELDS, &m, msg);
-    m.motive = msg->handover_reason;
+    m.handover_reason = msg->handover_reason;
     m.subject = msg->reason_subject;
     m.early = true; /* a member of 0.9.0 takes part in an early election only with this flag */
     if (msg->entries_count > 0) {
@@ -207,7 +207,7 @@ int peer_raft_decode(const Raftd__Peer__Raft *m, const struct frame *frame, stru
     out->raft = (struct raft_msg){
         .type = (enum raft_msg_type)m->type,
         .cluster = field_copy_uuid(&m->cluster),
-        .handover_reason = m->motive,
+        .handover_reason = m->handover_reason,
         .reason_subject = m->subject,
         .data = (int)m->type == RAFT_MSG_SNAPSHOT
                     ? field_copy_blob(frame->payload, frame->payload_size)
