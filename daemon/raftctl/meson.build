@@ -3,7 +3,7 @@ raftctl_needs = [client, supervisor, health, planned, node, store, net]
 raftctl_lib = static_library('raftctl_parts',
   'bench/bench.c', 'bench/histogram.c', 'bench/load.c',
   'cluster/changes.c', 'cluster/endpoint.c', 'cluster/holders.c', 'cluster/level.c', 'cluster/lock_state.c', 'cluster/pauses.c',
-  'cluster/invite_advice.c', 'cluster/member_resolve.c', 'cluster/plugin.c', 'cluster/problems.c',
+  'cluster/invite_advice.c', 'cluster/lock_move.c', 'cluster/member_resolve.c', 'cluster/plugin.c', 'cluster/problems.c',
   'cluster/settings.c', 'cluster/site_warning.c', 'cluster/status.c', 'cluster/step_down.c',
   'cluster/health_check.c', 'cluster/version.c', 'cluster/watch.c',
   'data/backup.c', 'data/backup_file.c', 'data/callers.c', 'data/check.c', 'data/child.c', 'data/details.c',

@@ -14,7 +14,7 @@
 #include "client/terminal.h"
 #include "client/wait.h"
 #include "raftctl/cluster/holders.h"
-#include "raftctl/cluster/step_down.h"
+#include "raftctl/cluster/lock_move.h"
 
 enum {
     POLL_MS_MAX = 50,
