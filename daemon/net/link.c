@@ -765,8 +765,6 @@ void link_close(struct link *l)
     link_destroy(l);
 }
 
-/* ---- Short connections beside a link: see trial.c ---- */
-
 struct link *link_new_temporary(struct net *n, const char *address)
 {
     struct node_target target = {0};

@@ -215,8 +215,6 @@ static const char *claim_pages(struct page_walk *w, uint64_t first, uint64_t cou
     return NULL;
 }
 
-/* ---- Nodes ---- */
-
 static size_t node_size(const uint8_t *p, bool is_branch)
 {
     size_t key_size = u16_at(p + 6);

@@ -32,7 +32,7 @@ executable('golden-mutants', objects: golden.extract_all_objects(recursive: fals
   dependencies: [base, health], build_by_default: false)
 executable('explore-mutants', explore_sources, woven['raft'], 'switch.c', kwargs: explore_options)
 unit_mutants = []
-foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/contest', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
+foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/lock_queue', 'node/cut_off', 'node/files', 'node/formation', 'node/handover',
     'node/copies', 'node/drops', 'node/lost', 'node/lag', 'node/leader_history', 'node/leader_report', 'node/leases', 'node/leaving', 'node/level', 'node/lock_history', 'node/mesh', 'node/names', 'node/placement', 'node/protocol',
     'node/quota', 'node/readings', 'node/refusals', 'node/repeats', 'node/replacing', 'node/slowness',
     'node/install', 'node/snapshots', 'node/space', 'node/spares', 'node/successor', 'node/targets', 'node/transactions', 'node/trust',
@@ -45,7 +45,7 @@ foreach name : ['node/ability', 'node/applications', 'node/changes', 'node/conte
     include_directories: inc,
     c_args: name == 'state/model' ? [] : unit_args, build_by_default: false)
 endforeach
-foreach name : ['call/calls', 'call/standby', 'call/ties', 'etcd/leases', 'etcd/watches']
+foreach name : ['call/calls', 'call/standby', 'call/bindings', 'etcd/leases', 'etcd/watches']
   unit_mutants += executable('core-' + name.replace('/', '-') + '-mutants',
     '../unit/core' / name.replace('/', '/test_') + '.c', call_test_sources.get(fs.name(name), []),
     objects: [desk_lib.extract_all_objects(recursive: false), node_fixture.extract_all_objects(recursive: false),

@@ -1,4 +1,4 @@
-foreach file : ['lock_list', 'errand', 'evlog', 'holders', 'metrics', 'report', 'requests', 'stall', 'stop', 'systemd']
+foreach file : ['lock_list', 'background_job', 'evlog', 'holders', 'metrics', 'report', 'requests', 'stall', 'stop', 'systemd']
   exe = executable('test_raftd_' + file, 'test_' + file + '.c', dependencies: [raftd_parts, cmocka, expected_json],
     kwargs: unit_build)
   tests += {'raftd/' + file: {'program': exe}}

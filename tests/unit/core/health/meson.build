@@ -4,7 +4,7 @@ tests += {'core/health/certificate': {'program': certificate}}
 tests += {'core/health/health': {'program': exe}}
 tests += {'core/health/problem': {'program': executable('test_problem', 'test_problem.c', dependencies: [health, cmocka],
   kwargs: unit_build)}}
-foreach name : ['memory_need', 'orders', 'past_problems', 'service']
+foreach name : ['memory_need', 'audit_log', 'past_problems', 'service']
   exe = executable('test_' + name, 'test_' + name + '.c', dependencies: [health, cmocka], kwargs: unit_build)
   tests += {'core/health/' + name: {'program': exe}}
 endforeach
