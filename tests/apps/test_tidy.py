@@ -58,6 +58,14 @@ def test_a_cited_number_needs_a_row(tree):
     assert len(found) == len(planted)
 
 
+def test_retired_words_and_ambiguous_types_are_found(tree):
+    (tree / "daemon/a.c").write_text('/* look */\nstruct job { int a; };\nchar *is_told = "memo";\nint MAX_SEATS;\n')
+    (tree / "daemon/b.c").write_text("enum job { ONE };\n")
+    assert tidy(tree) == ["daemon/a.c:3: is_told has the retired word 'told'; use reported",
+                          "daemon/a.c:4: MAX_SEATS has the retired word 'seats'; use slot",
+                          "daemon/b.c:1: the type job is also defined in daemon/a.c"]
+
+
 def test_a_checked_invariant_needs_a_row(tree):
     check = tree / "tests/sim/check.c"
     check.write_text(check.read_text().replace("h, 1,", "h, 2,"))
