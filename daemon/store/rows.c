@@ -166,8 +166,8 @@ static struct store_space_need need_of_checkpoint(const struct store_rows *r,
 }
 
 /* Writes one checkpoint, as the job of the state thread. A failed write ends the process, because
- * the disk's content is then unknown. A full map or disk only returns an error: nothing has
- * changed, and the log still has the entries of these rows. */
+ * the disk's content is then unknown. A full map, or a lack of space that is found before the
+ * write, only returns an error: nothing has changed, and the log still has these entries. */
 static int run_checkpoint_job(void *arg, const void *job)
 {
     struct store_rows *r = arg;

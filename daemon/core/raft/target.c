@@ -97,8 +97,8 @@ int target_check(const struct raft *r, raft_id id, struct raft_reason *why)
     return code ? code : reach_check_successor(r, id, why);
 }
 
-/* Returns true if this node has recently failed to take over. It is chosen last, because it may be
- * failing itself. */
+/* Returns true if the member `id` has recently failed to take over. It is chosen last, because it
+ * may be failing itself. */
 static bool failed_to_take_over(const struct raft *r, raft_id id)
 {
     return id == r->transfer_failed &&

@@ -66,7 +66,8 @@ struct backup_writer {
  * backup_write_stdout(). */
 int backup_create(struct backup_writer *w, const char *path, struct ctl_error *e);
 int backup_add(struct backup_writer *w, const void *piece, size_t size, struct ctl_error *e);
-/* Verifies the written file as backup_check() does, and syncs it. The caller frees `out`. */
+/* Verifies the written file as backup_check() does, writes its format field, and syncs it. The
+ * caller frees `out`. */
 int backup_verify(struct backup_writer *w, struct backup_info *out, struct ctl_error *e);
 /* Gives a verified file its final name, in the same directory. */
 int backup_commit(struct backup_writer *w, const char *path, struct ctl_error *e);

@@ -253,8 +253,8 @@ static void lint_background(const struct lint_context *x, const char *line)
     }
 }
 
-/* Returns true if the command runs a file through a shell, as in `sh FILE`, `bash -e FILE` and `.
- * FILE`. */
+/* Returns true if any word names a shell, `.` or `source`. The command may then run a file that is
+ * not executable, as in `sh FILE`. */
 static bool has_shell(const struct script_step *s)
 {
     static const char *const shells[] = {"sh", "bash", "dash", ".", "source"};
